@@ -38,12 +38,12 @@ enum format_role {
     X(FRAME, "frame", 1, 1, FORMAT_OF_ALL)                                                         \
     /* Batches, on the wire and in segments (proto/wire/batch.h). With it goes `directory`: an   \
      * older broker must not take what it cannot read for damage. */ \
-    X(BATCH, "batch", 1, 1, FORMAT_OF_BROKERS)                                                     \
+    X(BATCH, "batch", 2, 1, FORMAT_OF_BROKERS)                                                     \
     /* A broker's data directory as a whole (broker/storage/log/identity.h). */                    \
-    X(DIRECTORY, "directory", 3, 1, FORMAT_OF_BROKERS)                                             \
+    X(DIRECTORY, "directory", 4, 1, FORMAT_OF_BROKERS)                                             \
     X(JOURNAL, "journal", 2, 2, FORMAT_OF_BROKERS)                                                 \
     /* The index of a segment: made anew from the segment when it is of another version. */        \
-    X(INDEX, "index", 1, 1, FORMAT_OF_BROKERS)                                                     \
+    X(INDEX, "index", 2, 1, FORMAT_OF_BROKERS)                                                     \
     /* Old leader epochs (broker/storage/log/epochs.h): rebuilt if of another version. */          \
     X(EPOCHS, "epochs", 1, 1, FORMAT_OF_BROKERS)                                                   \
     /* How far the scrubber is: begins anew when it is of another version. */                      \

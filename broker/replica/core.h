@@ -139,7 +139,8 @@ struct replica {
     /* As a leader. */
     uint32_t granted; /* the highest epoch that this process was granted */
     bool open, stalled;
-    bool filling; /* holes: nothing is written or sent before they are filled */
+    bool has_ordinals; /* says its newest proposal */
+    bool filling;      /* holes: nothing is written or sent before they are filled */
     struct asked_voter asked[REPLICA_VOTERS_MAX]; /* all others that may hold something committed */
     uint32_t asked_count;
     uint64_t epoch_base; /* records from here on are of our epoch (R8) */

@@ -41,7 +41,7 @@ static void start_leading(struct replica *r, const struct replica_input *in)
     r->cfg_ver = in->config.version;
     r->leader = r->self;
     r->leader_boot = r->boot;
-    r->open = r->stalled = false;
+    r->open = r->stalled = r->has_ordinals = false;
     holes_on_grant(r, in);
     r->epoch_base = r->verified = r->last.end;
     r->archived = 0;
@@ -131,6 +131,7 @@ enum status leader_on_proposed(struct replica *r, const struct replica_input *in
     if (r->commit == r->last.end || r->last.end == r->epoch_base) {
         r->progress_ms = in->now_ms; /* the first that waits */
     }
+    r->has_ordinals = (b->flags & REPLICA_BATCH_ORDINALS) != 0;
     r->third.wait_ms = control ? r->third.wait_ms : in->third_ms;
     replica_write(r, b, 0, 1, out);
     r->verified = r->last.end;
@@ -159,6 +160,9 @@ enum status leader_on_retain(struct replica *r, const struct replica_input *in,
     if (r->seal_end != 0 && in->offset >= r->seal_end) {
         return STATUS_SEALED; /* who begins behind a SEAL does not know of it, and may lead
                                */
+    }
+    if (in->offset == r->commit && (r->has_ordinals || !r->open) && !MUTANT(TRIMS_LAST_ORDINAL)) {
+        return STATUS_BUSY; /* R18: a log without a batch could be elected, and not count on */
     }
     replica_move_log_start(r, in->offset, out);
     leader_plan_flush(r, in->now_ms);

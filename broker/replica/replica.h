@@ -1,6 +1,6 @@
 /* Agreement on one shard's log: Raft's log rules with elections run by the controllers.
  *
- * docs/internals/replication.md is the protocol; R1 … R17 are its rules, I1 … I18 its invariants. This core
+ * docs/internals/replication.md is the protocol; R1 … R18 are its rules, I1 … I19 its invariants. This core
  * is a pure state machine: no I/O, no clock, no threads, no randomness. It never sees a record's
  * bytes; it counts offsets and compares (epoch, crc) pairs at the ends of batches. Batches are
  * indivisible: every boundary it names is the end of a batch (or 0).
@@ -71,8 +71,9 @@ struct replica_holes {
 };
 
 enum replica_batch_flags {
-    REPLICA_BATCH_CONTROL = 1, /* not a producer's: allowed behind a SEAL */
-    REPLICA_BATCH_SEAL = 2,    /* the SEAL */
+    REPLICA_BATCH_CONTROL = 1,  /* not a producer's: allowed behind a SEAL */
+    REPLICA_BATCH_SEAL = 2,     /* the SEAL */
+    REPLICA_BATCH_ORDINALS = 4, /* the next batch continues what this one has counted */
 };
 
 /* A batch as the core sees it. */
@@ -262,7 +263,8 @@ void replica_free(struct replica *r);
  *             replica is halted: nothing changed (R17). A refusal that the sender needs is an
  *             effect of OK, not this
  * INVALID     the message contradicts itself: nothing changed
- * BUSY        RETAIN where the log is damaged: to be repaired first
+ * BUSY        RETAIN where the log is damaged: to be repaired first; or of the last committed batch
+ *             of a log with ordinals (R18)
  * NOT_LEADER  PROPOSED, RETAIN, ARCHIVED or LEARN while not leading; SEAL or HANDOVER before
  *             EPOCH_START is committed (R7)
  * SEALED      PROPOSED, and the log has a SEAL behind which only control batches may follow; RETAIN

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/crc32c.h"
+#include "base/minmax.h"
 
 /* Offsets of the fields, as the table in batch.h has them. */
 enum {
@@ -24,11 +25,14 @@ enum {
     AT_PRODUCER_SEQ = 64,
     AT_PRODUCER_EPOCH = 68,
     AT_CONTROL_TYPE = 70,
+    AT_ORDINALS_HIGH = 71,
     AT_KEY_ID = 72,
     AT_GENERATION = 76,
+    AT_ORDINALS_LOW = 78,
     AT_DEDUP_TOKEN = 80,
     AT_KEY_SALT = 96,
-    AT_RESERVED = 112,
+    AT_ORDINAL_END = 112,
+    AT_CREATED_MAX_MS = 120,
 };
 
 static uint32_t header_crc_of(const uint8_t *at)
@@ -52,11 +56,32 @@ static void read_fields(const uint8_t *at, struct batch_header *h)
     h->producer_id = get_u64(at + AT_PRODUCER_ID);
     h->producer_seq = get_u32(at + AT_PRODUCER_SEQ);
     h->producer_epoch = get_u16(at + AT_PRODUCER_EPOCH);
-    h->control_type = get_u16(at + AT_CONTROL_TYPE);
+    h->control_type = at[AT_CONTROL_TYPE];
     h->key_id = get_u32(at + AT_KEY_ID);
-    h->generation = get_u32(at + AT_GENERATION);
+    h->generation = get_u16(at + AT_GENERATION);
     memcpy(h->dedup_token, at + AT_DEDUP_TOKEN, sizeof(h->dedup_token));
     memcpy(h->key_salt, at + AT_KEY_SALT, sizeof(h->key_salt));
+    h->has_ordinals = at[AT_FORMAT] == BATCH_FORMAT_WITH_ORDINALS;
+    h->ordinals = (uint32_t)at[AT_ORDINALS_HIGH] << 16 | get_u16(at + AT_ORDINALS_LOW);
+    h->ordinal_end = get_u64(at + AT_ORDINAL_END);
+    h->created_max_ms = get_u64(at + AT_CREATED_MAX_MS);
+}
+
+struct batch_tally batch_peek_tally(const uint8_t *at)
+{
+    struct batch_header h;
+    read_fields(at, &h);
+    return batch_tally_of(&h);
+}
+
+/* Kafka's offsets and times are signed. */
+static bool ordinals_are_legal(const struct batch_header *h)
+{
+    if (!h->has_ordinals) {
+        return h->ordinals == 0 && h->ordinal_end == 0 && h->created_max_ms == 0;
+    }
+    return h->ordinals <= h->ordinal_end && h->ordinal_end <= INT64_MAX &&
+           h->created_max_ms <= INT64_MAX && (h->ordinals == 0 || (h->flags & BATCH_CONTROL) == 0);
 }
 
 static bool encryption_is_legal(const struct batch_header *h)
@@ -81,9 +106,10 @@ static bool fields_are_legal(const struct batch_header *h)
     }
     uint32_t count_max = h->control_type == BATCH_LINEAGE ? BATCH_LINEAGE_OFFSETS
                          : is_control                     ? 1
+                         : h->codec == BATCH_CODEC_KAFKA  ? BATCH_KAFKA_RECORDS_MAX
                                                           : BATCH_RECORDS_MAX;
     if (h->count == 0 || h->count > count_max || h->payload_bytes > payload_max ||
-        !encryption_is_legal(h)) {
+        !encryption_is_legal(h) || !ordinals_are_legal(h)) {
         return false;
     }
     return h->base_offset <= BATCH_OFFSET_MAX - h->count && h->generation <= BATCH_GENERATION_MAX;
@@ -91,14 +117,13 @@ static bool fields_are_legal(const struct batch_header *h)
 
 enum status batch_header_decode(struct bytes in, struct batch_header *out)
 {
-    static const uint8_t zero[BATCH_HEADER_BYTES - AT_RESERVED];
     if (in.size < BATCH_HEADER_BYTES) {
         return STATUS_MORE;
     }
     const uint8_t *at = in.data;
-    if (get_u32(at + AT_MAGIC) != BATCH_MAGIC || at[AT_FORMAT] != BATCH_FORMAT ||
-        get_u32(at + AT_HEADER_CRC) != header_crc_of(at) ||
-        memcmp(at + AT_RESERVED, zero, sizeof(zero)) != 0) {
+    if (get_u32(at + AT_MAGIC) != BATCH_MAGIC ||
+        (at[AT_FORMAT] != BATCH_FORMAT && at[AT_FORMAT] != BATCH_FORMAT_WITH_ORDINALS) ||
+        get_u32(at + AT_HEADER_CRC) != header_crc_of(at)) {
         return STATUS_CORRUPT;
     }
     struct batch_header h;
@@ -138,20 +163,41 @@ void batch_header_encode(struct batch_header *h, uint8_t *at)
     put_u64(at + AT_BASE_OFFSET, h->base_offset);
     put_u32(at + AT_PREV_CRC, h->prev_crc);
     put_u16(at + AT_FLAGS, h->flags);
-    at[AT_FORMAT] = BATCH_FORMAT;
+    at[AT_FORMAT] = h->has_ordinals ? BATCH_FORMAT_WITH_ORDINALS : BATCH_FORMAT;
     at[AT_CODEC] = h->codec;
     put_u64(at + AT_APPEND_MS, h->append_ms);
     put_u64(at + AT_PRODUCER_ID, h->producer_id);
     put_u32(at + AT_PRODUCER_SEQ, h->producer_seq);
     put_u16(at + AT_PRODUCER_EPOCH, h->producer_epoch);
-    put_u16(at + AT_CONTROL_TYPE, h->control_type);
+    at[AT_CONTROL_TYPE] = (uint8_t)h->control_type;
+    at[AT_ORDINALS_HIGH] = (uint8_t)(h->ordinals >> 16);
     put_u32(at + AT_KEY_ID, h->key_id);
-    put_u32(at + AT_GENERATION, h->generation);
+    put_u16(at + AT_GENERATION, (uint16_t)h->generation);
+    put_u16(at + AT_ORDINALS_LOW, (uint16_t)h->ordinals);
     memcpy(at + AT_DEDUP_TOKEN, h->dedup_token, sizeof(h->dedup_token));
     memcpy(at + AT_KEY_SALT, h->key_salt, sizeof(h->key_salt));
-    memset(at + AT_RESERVED, 0, BATCH_HEADER_BYTES - AT_RESERVED);
+    put_u64(at + AT_ORDINAL_END, h->ordinal_end);
+    put_u64(at + AT_CREATED_MAX_MS, h->created_max_ms);
     h->header_crc = header_crc_of(at);
     put_u32(at + AT_HEADER_CRC, h->header_crc);
+}
+
+static void fill_ordinals(struct batch_header *h, const struct batch_slot *slot)
+{
+    const struct batch_tally *before = &slot->before;
+    if (!before->has_ordinals) {
+        batch_drop_ordinals(h);
+        return;
+    }
+    CHECK(slot->ordinals <= BATCH_ORDINALS_MAX && slot->created_ms <= INT64_MAX);
+    h->has_ordinals = true;
+    h->ordinals = slot->ordinals;
+    h->ordinal_end = before->ordinal_end + slot->ordinals;
+    h->created_max_ms = max_u64(before->created_max_ms, slot->created_ms);
+    if (h->control_type == BATCH_LINEAGE && h->count == BATCH_LINEAGE_OFFSETS) {
+        uint64_t generation = max_u64(slot->generation, (uint64_t)before->generation + 1);
+        h->ordinal_end += (generation - before->generation) * BATCH_LINEAGE_ORDINALS;
+    }
 }
 
 static void fill_slot(struct batch_header *h, const struct batch_slot *slot)
@@ -162,6 +208,7 @@ static void fill_slot(struct batch_header *h, const struct batch_slot *slot)
     h->epoch = slot->epoch;
     h->prev_crc = slot->prev_crc;
     h->generation = slot->generation;
+    fill_ordinals(h, slot);
 }
 
 void batch_assign(uint8_t *at, const struct batch_slot *slot, struct batch_header *out)

@@ -13,22 +13,30 @@
  *  32  u64  base_offset    offset of the first record               (leader)
  *  40  u32  prev_crc       header_crc of the batch before, 0 if none (leader): the hash chain
  *  44  u16  flags          BATCH_CONTROL ...
- *  46  u8   format         1
+ *  46  u8   format         1, or 2 with ordinals                    (leader)
  *  47  u8   codec          of the payload: 0 = none, 1 = zstd, 2 = lz4 (proto/codec/codec.h)
  *  48  u64  append_ms      arrival time of its records, Unix milliseconds (leader)
  *  56  u64  producer_id    0 = not idempotent
  *  64  u32  producer_seq   of the first record
  *  68  u16  producer_epoch
- *  70  u16  control_type   enum batch_control when BATCH_CONTROL is set, else 0
+ *  70  u8   control_type   enum batch_control when BATCH_CONTROL is set, else 0
+ *  71  u8   ordinals       bits 16 to 23                            (leader)
  *  72  u32  key_id         version of the stream's data key, 0 = none         (leader)
- *  76  u32  generation     recovery generation of the shard         (leader)
+ *  76  u16  generation     recovery generation of the shard         (leader)
+ *  78  u16  ordinals       bits 0 to 15: its user records           (leader)
  *  80  16 B dedup_token    what the batch is known by; with a producer id: which of two of one
  *                          number it is, or the mark of its last record. Zero when unused
  *  96  16 B key_salt       salt of the derived key, zero without key_id       (leader)
- * 112  16 B reserved, zero
+ * 112  u64  ordinal_end    the ordinal after its last user record   (leader)
+ * 120  u64  created_max_ms the greatest create time in the log so far (leader)
  *
  * "(leader)": filled by the shard's leader when it appends; a producer leaves them zero. header_crc
  * covers payload_crc, so the chain of header_crc through prev_crc covers every byte of the log.
+ *
+ * Ordinals are the offsets that Kafka's clients see. They number a shard's user records densely:
+ * control batches take none, and a KPL aggregate takes one for each record in it. A batch that
+ * begins above the end of the one before it follows lost records. ordinal_end and created_max_ms
+ * never decrease along a log. Format 1 has zero in all three fields.
  *
  * With BATCH_ENCRYPTED the payload is what broker/storage/crypt made of it, BATCH_SEAL_BYTES
  * longer, and the checksums are over that. Brokers decrypt for readers: then the flag is gone,
@@ -54,7 +62,8 @@
 
 enum {
     BATCH_MAGIC = 0x54414257,
-    BATCH_FORMAT = FORMAT_BATCH,
+    BATCH_FORMAT = OLDEST_BATCH,
+    BATCH_FORMAT_WITH_ORDINALS = 2,
     RECORD_HEADER_BYTES = 8,
     BATCH_SALT_BYTES = 16,
     BATCH_TOKEN_BYTES = 16,
@@ -65,6 +74,12 @@ enum {
  */
 #define BATCH_OFFSET_MAX ((uint64_t)1 << 48)
 enum { BATCH_GENERATION_MAX = 0x7fff };
+
+enum {
+    BATCH_ORDINALS_MAX = (1 << 24) - 1, /* more than fit into a payload */
+    BATCH_CODEC_KAFKA = 3,              /* Kafka's clients bound a batch only by its bytes */
+    BATCH_KAFKA_RECORDS_MAX = 1 << 21,
+};
 
 enum batch_flags {
     BATCH_CONTROL = 1,   /* holds one control record, invisible to consumers */
@@ -82,6 +97,10 @@ enum batch_control {
  * number, is ever given twice, and whoever asks for a lost one is told. */
 #define BATCH_LINEAGE_OFFSETS ((uint32_t)1 << 31)
 
+/* It also skips so many ordinals for each generation that it passes, and at least once. So the result
+ * lies above a recovery that this log has missed, too. */
+#define BATCH_LINEAGE_ORDINALS ((uint64_t)1 << 40)
+
 struct batch_header {
     uint32_t header_crc, payload_crc, payload_bytes;
     uint64_t shard;
@@ -90,12 +109,15 @@ struct batch_header {
     uint32_t prev_crc;
     uint16_t flags;
     uint8_t codec;
+    bool has_ordinals; /* format 2 */
     uint64_t append_ms, producer_id;
     uint32_t producer_seq;
     uint16_t producer_epoch, control_type;
     uint32_t key_id, generation;
     uint8_t dedup_token[BATCH_TOKEN_BYTES];
     uint8_t key_salt[BATCH_SALT_BYTES];
+    uint32_t ordinals;
+    uint64_t ordinal_end, created_max_ms;
 };
 
 static inline uint64_t batch_end(const struct batch_header *h)
@@ -108,7 +130,41 @@ static inline size_t batch_bytes(const struct batch_header *h)
     return BATCH_HEADER_BYTES + (size_t)h->payload_bytes;
 }
 
-/* Decodes and checks a header: magic, format, header_crc, limits, reserved bytes zero.
+static inline uint64_t batch_ordinal_begin(const struct batch_header *h)
+{
+    return h->ordinal_end - h->ordinals;
+}
+
+/* Makes it a header of format 1. An encrypted payload must be decrypted first. */
+static inline void batch_drop_ordinals(struct batch_header *h)
+{
+    h->has_ordinals = false;
+    h->ordinals = 0;
+    h->ordinal_end = h->created_max_ms = 0;
+}
+
+/* What a log has counted up to the end of a batch. */
+struct batch_tally {
+    bool has_ordinals;
+    uint32_t generation;
+    uint64_t ordinal_end, created_max_ms;
+};
+
+static inline struct batch_tally batch_tally_of(const struct batch_header *h)
+{
+    return (struct batch_tally){h->has_ordinals, h->generation, h->ordinal_end, h->created_max_ms};
+}
+
+/* What the first batch of format 2 continues, after one of format 1 and of that generation. */
+static inline struct batch_tally batch_tally_begin(uint32_t generation)
+{
+    return (struct batch_tally){true, generation, generation * BATCH_LINEAGE_ORDINALS, 0};
+}
+
+/* The same of an encoded header that has passed batch_header_decode(), without its checks. */
+struct batch_tally batch_peek_tally(const uint8_t *at);
+
+/* Decodes and checks a header: magic, format, header_crc, limits, unused bytes zero.
  * MORE     `in` is shorter than a header
  * CORRUPT  anything else is wrong; *out is untouched */
 NODISCARD enum status batch_header_decode(struct bytes in, struct batch_header *out);
@@ -126,6 +182,9 @@ void batch_header_encode(struct batch_header *h, uint8_t *at);
 struct batch_slot {
     uint64_t shard, base_offset, append_ms;
     uint32_t epoch, prev_crc, generation;
+    struct batch_tally before; /* without ordinals the batch is of format 1 */
+    uint32_t ordinals;         /* its user records, at most BATCH_ORDINALS_MAX */
+    uint64_t created_ms;       /* their greatest create time */
 };
 
 /* Puts the slot into the encoded header at `at` and encodes it again; *out is the result. The

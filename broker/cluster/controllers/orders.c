@@ -268,9 +268,14 @@ static struct shard_resume resume_of(const Weir__ResumePoint *m)
     if (m == NULL) {
         return (struct shard_resume){0};
     }
-    return (struct shard_resume){.point = {.end = m->end, .epoch = m->epoch, .crc = m->crc},
-                                 .generation = m->generation,
-                                 .producers = bytes_of(m->producers.data, m->producers.len)};
+    return (struct shard_resume){
+        .point = {.end = m->end, .epoch = m->epoch, .crc = m->crc},
+        .generation = m->generation,
+        .tally = {.has_ordinals = m->ordinal_end != 0 || m->created_max_ms != 0,
+                  .generation = m->generation,
+                  .ordinal_end = m->ordinal_end,
+                  .created_max_ms = m->created_max_ms},
+        .producers = bytes_of(m->producers.data, m->producers.len)};
 }
 
 static void grant(struct orders *o, const Weir__GrantShard *m)
@@ -292,6 +297,7 @@ static void grant(struct orders *o, const Weir__GrantShard *m)
         .generation = m->generation,
         .waits_for_parents = m->waits_for_parents,
         .is_closed = m->is_closed,
+        .has_ordinals = m->has_ordinals,
         .resume = resume_of(m->resume),
         .replica = {.broker = m->replica->broker, .disk_gen = m->replica->disk_gen},
         .boot = m->boot,

@@ -42,9 +42,10 @@ static uint64_t pace_ms(const struct log_expired *segment)
     return min_u64(by_size, segment->span_ms / RETENTION_SPEED);
 }
 
-/* The SEAL is the last to go, with the shard. */
+/* The SEAL is the last to go, with the shard. With ordinals a committed batch stays, too (R18). */
 static uint64_t below_seal(const struct shard *shard, uint64_t limit)
 {
+    limit = shard_has_ordinals(shard) ? min_u64(limit, shard->commit - 1) : limit;
     return shard->seal_end != 0 ? min_u64(limit, shard->seal_end - 1) : limit;
 }
 

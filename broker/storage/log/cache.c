@@ -94,6 +94,17 @@ uint32_t shard_log_cached(struct shard_log *log, uint64_t offset, uint64_t end, 
     return count;
 }
 
+static const uint8_t *cached_bytes_at(const struct store *store, uint64_t position)
+{
+    return cache_at(store, position);
+}
+
+bool log_cache_find_ordinal(struct shard_log *log, uint64_t ordinal, uint64_t *out_offset)
+{
+    tail_prune(&log->cached, cache_low(log->store));
+    return tail_find_ordinal(log->store, &log->cached, cached_bytes_at, ordinal, out_offset);
+}
+
 bool shard_log_cache_spares_disk(struct shard_log *log, uint64_t offset)
 {
     const struct journal *journal = log->store->journal;

@@ -320,7 +320,7 @@ struct save_job {
 static void raise_format(struct task *task)
 {
     struct save_job *job = CONTAINER_OF(task, struct save_job, task);
-    job->status = disk_identity_raise(job->store->disk, job->store->dir, DIRECTORY_WITH_EPOCHS);
+    job->status = store_raise_format(job->store, DIRECTORY_WITH_EPOCHS);
 }
 
 static void write_file(struct task *task)

@@ -75,6 +75,8 @@ enum status log_check_make_fillers(const struct log_check *hole, struct buf *out
     }
     slot.append_ms = after.append_ms;
     slot.generation = after.generation;
+    slot.before = batch_tally_of(&after);
+    slot.before.ordinal_end = batch_ordinal_begin(&after);
 
     uint64_t room = (ends_segment ? segment->written : hole->behind) - hole->at;
     uint64_t offsets =

@@ -1,6 +1,7 @@
 #include "broker/storage/log/identity.h"
 
 #include <fcntl.h>
+#include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -89,15 +90,17 @@ enum status disk_identity_write(const struct disk *disk, const char *dir,
     return disk_replace_file(disk, dir, path, file, sizeof(file));
 }
 
-enum status disk_identity_raise(const struct disk *disk, const char *dir, uint32_t format)
+enum status store_raise_format(struct store *store, uint32_t format)
 {
     struct identity identity;
-    enum status status = disk_identity_read(disk, dir, &identity);
-    if (status != STATUS_OK || identity.format >= format) {
-        return status;
+    (void)pthread_mutex_lock(&store->identity_lock);
+    enum status status = disk_identity_read(store->disk, store->dir, &identity);
+    if (status == STATUS_OK && identity.format < format) {
+        identity.format = format;
+        status = disk_identity_write(store->disk, store->dir, &identity);
     }
-    identity.format = format;
-    return disk_identity_write(disk, dir, &identity);
+    (void)pthread_mutex_unlock(&store->identity_lock);
+    return status;
 }
 
 enum status disk_boot_read(const struct disk *disk, const char *dir,
@@ -185,7 +188,7 @@ struct raise_job {
 static void raise_for_groups(struct task *task)
 {
     struct raise_job *job = CONTAINER_OF(task, struct raise_job, task);
-    job->status = disk_identity_raise(job->store->disk, job->store->dir, DIRECTORY_WITH_GROUPS);
+    job->status = store_raise_format(job->store, DIRECTORY_WITH_GROUPS);
 }
 
 static void on_raised(struct task *task)
@@ -197,7 +200,7 @@ static void on_raised(struct task *task)
     free(job);
 }
 
-/* The identity is the writer's. After a failure the next start tries again; until then the
+/* After a failure the next start tries again; until then the
  * controllers refuse an older release. */
 void store_require_groups(struct store *store)
 {
@@ -207,4 +210,22 @@ void store_require_groups(struct store *store)
                                   .store = store};
         disk_worker_submit(&store->writer, &job->task);
     }
+}
+
+enum status store_require_ordinals(struct store *store)
+{
+    if (store->has_ordinals || store->out != STATUS_OK) {
+        return store->out;
+    }
+    enum status status = store_raise_format(store, DIRECTORY_WITH_ORDINALS);
+    store->has_ordinals = status == STATUS_OK;
+    if (status == STATUS_IO || status == STATUS_CORRUPT) {
+        store->out = STATUS_IO;
+    }
+    return status == STATUS_OK || store->out != STATUS_OK ? store->out : STATUS_BUSY;
+}
+
+bool store_has_ordinals(const struct store *store)
+{
+    return store->has_ordinals;
 }

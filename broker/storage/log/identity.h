@@ -16,7 +16,12 @@ enum { DIRECTORY_FORMAT = FORMAT_DIRECTORY, DIRECTORY_OLDEST = OLDEST_DIRECTORY 
 
 /* A directory has the oldest format that describes it, so that older releases can open it for as
  * long as possible. */
-enum { DIRECTORY_WITH_BULK = 2, DIRECTORY_WITH_EPOCHS = 3, DIRECTORY_WITH_GROUPS = 3 };
+enum {
+    DIRECTORY_WITH_BULK = 2,
+    DIRECTORY_WITH_EPOCHS = 3,
+    DIRECTORY_WITH_GROUPS = 3,
+    DIRECTORY_WITH_ORDINALS = 4
+};
 
 struct identity {
     uint32_t broker;
@@ -31,9 +36,8 @@ NODISCARD enum status disk_identity_read(const struct disk *disk, const char *di
 NODISCARD enum status disk_identity_write(const struct disk *disk, const char *dir,
                                           const struct identity *identity);
 
-/* Raises the directory's format to at least `format`, durably. Blocks; not on two threads at once. */
-NODISCARD enum status disk_identity_raise(const struct disk *disk, const char *dir,
-                                          uint32_t format);
+/* Raises the directory's format to at least `format`, durably. Blocks; any thread. */
+NODISCARD enum status store_raise_format(struct store *store, uint32_t format);
 
 /* No greater boot id than this was used: it is more than a slot says when the other is damaged.
  * NOT_FOUND, CORRUPT (also: of another disk). */

@@ -111,3 +111,49 @@ enum status log_locate_end(struct shard_log *log, uint64_t end, struct located *
     }
     return status == STATUS_MORE ? STATUS_CORRUPT : status;
 }
+
+static enum status read_header(struct shard_log *log, uint64_t end, struct batch_header *out)
+{
+    struct located at;
+    enum status status = log_locate_end(log, end, &at);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    char path[STORE_PATH_BYTES];
+    log_path_segment(path, log->store->dir, log->journal.id, at.segment_base, "log");
+    struct segment_scan scan;
+    status = segment_scan_open(&scan, log->store->disk, path, log->journal.id);
+    if (status != STATUS_OK) {
+        return STATUS_CORRUPT;
+    }
+    struct bytes batch;
+    scan.at = at.last_at;
+    scan.payloads = false;
+    status = segment_scan_next(&scan, out, &batch);
+    segment_scan_close(&scan);
+    return status == STATUS_OK && batch_end(out) == end ? STATUS_OK : STATUS_CORRUPT;
+}
+
+enum status shard_log_tally_at(struct shard_log *log, uint64_t end, struct batch_tally *out)
+{
+    if (end > log->last.end || end <= log->log_start) {
+        return STATUS_NOT_FOUND;
+    }
+    struct log_batch batch;
+    if (shard_log_tail(log, end - 1, end, 1, &batch, 1) == 1) {
+        *out = batch_peek_tally(batch.bytes.data);
+        return STATUS_OK;
+    }
+    struct batch_header h;
+    enum status status =
+        end > shard_log_tail_start(log) ? STATUS_NOT_FOUND : read_header(log, end, &h);
+    if (status == STATUS_OK) {
+        *out = batch_tally_of(&h);
+    } else if (status != STATUS_NOT_FOUND) {
+        if (damage_parks(log->store, log, STATUS_CORRUPT, 0)) {
+            damage_met(log, end - 1);
+        }
+        status = STATUS_CORRUPT;
+    }
+    return status;
+}

@@ -109,6 +109,12 @@ bool store_peek(const struct store_options *options, struct store_info *out);
 /* Raises the directory's format, in the background, so that releases without groups refuse it. */
 void store_require_groups(struct store *store);
 
+/* Raises the directory's format, so that releases without batch format 2 refuse it. The first call
+ * blocks for a sync. shard_log_append() does it, too; call it before a step that cannot be taken back.
+ * BUSY: not now. IO: the disk is out. */
+NODISCARD enum status store_require_ordinals(struct store *store);
+bool store_has_ordinals(const struct store *store); /* false: no batch here is of format 2 */
+
 /* Writes the cluster's id into the identity when it has none. WRONG_CLUSTER when it has another.
  * Blocks for a sync. */
 NODISCARD enum status store_join_cluster(struct store *store, const uint8_t id[CLUSTER_ID_BYTES],
@@ -310,6 +316,15 @@ struct log_records shard_log_records(const struct shard_log *log, uint64_t end, 
 NODISCARD enum status shard_log_point_at(void *log, uint64_t end, struct log_point *out);
 struct replica_log shard_log_points(struct shard_log *log);
 
+/* What the batch that ends there has counted. Blocks for a disk read unless the tail has it. Errors
+ * as above; also NOT_FOUND at the log's start. */
+NODISCARD enum status shard_log_tally_at(struct shard_log *log, uint64_t end,
+                                         struct batch_tally *out);
+
+/* Where the first batch begins whose ordinal_end is above `ordinal`, which may be below the log's
+ * start. False: neither the tail nor the cache can say, but store_seek() can. */
+bool shard_log_find_ordinal(struct shard_log *log, uint64_t ordinal, uint64_t *out_offset);
+
 /* A batch in the tail ring or the cache. `bytes` stay valid until the next append to any shard. */
 struct log_batch {
     uint64_t base, append_ms, position;
@@ -371,11 +386,18 @@ struct log_read {
  * NO_MEMORY */
 NODISCARD enum status store_read(struct store *store, struct log_read *read);
 
-/* The first batch that was appended at or after `time_ms`: *offset is its base; where there is
- * none, the end of the log; never above `end`. Completes like a read; NO_MEMORY at once. */
+/* The fields of headers that never decrease along a log. */
+enum log_key { LOG_KEY_APPEND_MS, LOG_KEY_ORDINAL_END, LOG_KEY_CREATED_MAX_MS };
+
+/* The first batch whose `key` is at least the value: *offset is its base; where there is none, the
+ * end of the log; never above `end`. Completes like a read; NO_MEMORY at once. */
 struct log_seek {
     struct shard_log *log;
-    uint64_t time_ms, end;
+    enum log_key key;
+    union {
+        uint64_t time_ms, ordinal_end; /* the value */
+    };
+    uint64_t end;
     void (*done)(struct log_seek *seek);
     void *owner;
 

@@ -49,7 +49,7 @@ static enum status segment_found(struct shard_log *log, uint64_t base)
     struct batch_header h;
     bool good = batch_header_decode(bytes_of(header, sizeof(header)), &h) == STATUS_OK &&
                 h.shard == log->journal.id;
-    uint64_t ms = good ? h.append_ms : 0;
+    const struct index_entry first = good ? index_entry_of(&h, 0) : (struct index_entry){0};
     status = log_segment_reserve(log);
     struct segment *segment;
     if (status == STATUS_OK) {
@@ -57,7 +57,8 @@ static enum status segment_found(struct shard_log *log, uint64_t base)
     }
     if (status == STATUS_OK) {
         segment->bytes = segment->written = size;
-        segment->first_ms = segment->last_ms = ms;
+        log_segment_note_first(segment, first);
+        segment->last_ms = first.ms;
         segment->index.from = size;
         if (log->segment_count > 0) {
             log->segment[log->segment_count - 1]->end = base;
@@ -207,6 +208,11 @@ static enum status trim_files(struct recovery *recovery, struct shard_log *log)
     return status;
 }
 
+static struct index_entry entry_of(const struct recovered_batch *b, uint64_t at)
+{
+    return (struct index_entry){b->base, b->ms, at, b->ordinal_end, b->created_max_ms};
+}
+
 /* The index of what was read while scanning. */
 static enum status index_scanned(struct shard_log *log, uint32_t count)
 {
@@ -223,7 +229,7 @@ static enum status index_scanned(struct shard_log *log, uint32_t count)
         if (status != STATUS_OK) {
             return status;
         }
-        segment_index_note(&segment->index, b->base, b->ms, b->at);
+        segment_index_note(&segment->index, entry_of(b, b->at));
         segment->last_ms = b->ms;
     }
     return STATUS_OK;
@@ -258,7 +264,6 @@ static enum status next_segment(struct shard_log *log, const struct recovered_ba
         if (status != STATUS_OK) {
             return status;
         }
-        segment->first_ms = b->ms;
         log->segment[log->segment_count++] = segment;
     }
     char path[STORE_PATH_BYTES];
@@ -295,7 +300,10 @@ static enum status write_batch(struct shard_log *log, const struct recovered_bat
     if (status != STATUS_OK) {
         return status;
     }
-    segment_index_note(&segment->index, b->base, b->ms, segment->bytes);
+    if (segment->bytes == 0) {
+        log_segment_note_first(segment, entry_of(b, 0));
+    }
+    segment_index_note(&segment->index, entry_of(b, segment->bytes));
     log->applied = (struct located){
         .point = {.end = batch_end(&h), .epoch = h.epoch, .crc = h.header_crc},
         .segment_base = segment->base,

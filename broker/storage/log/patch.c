@@ -211,7 +211,7 @@ static void note_written(const struct patch_job *job, struct segment *segment)
     free(segment->hash); /* fillers change it */
     segment->hash = NULL;
     if (job->patch->at == 0 && batch_header_decode(job->patch->data, &h) == STATUS_OK) {
-        segment->first_ms = h.append_ms;
+        log_segment_note_first(segment, index_entry_of(&h, 0));
     }
     if (job->whole && job->good_to == job->end && segment->written != end) {
         segment->bytes = segment->written = end; /* it had been cut off, or was lost */

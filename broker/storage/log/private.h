@@ -2,6 +2,7 @@
  * otherwise. */
 #pragma once
 
+#include <pthread.h>
 #include <stdatomic.h>
 
 #include "base/home.h"
@@ -26,6 +27,7 @@ struct segment {
     uint64_t shard, base;
     uint64_t end, bytes;        /* of the log: appended, perhaps not written yet */
     uint64_t first_ms, last_ms; /* first_ms 0: damage hid it when the broker started */
+    uint64_t first_ordinal_end, first_created_max_ms; /* of its first batch, known with first_ms */
     bool is_last_ms_known; /* else last_ms may be too early: broker/storage/log/expiry.c reads it */
     uint64_t written;      /* bytes of the file that hold what the log says */
     uint64_t cut_lsn;      /* of the newest OP_CUT in the queue; 0 none */
@@ -211,7 +213,9 @@ struct store {
     struct journal *journal;
     struct cache cache;
     int lock_fd, event_fd;
-    uint64_t refusals; /* as in struct store_status */
+    pthread_mutex_t identity_lock; /* held while its format is raised */
+    bool has_ordinals;             /* the directory's format allows batches of format 2 */
+    uint64_t refusals;             /* as in struct store_status */
 
     struct idmap map;
     struct list shards;
@@ -293,6 +297,9 @@ struct segment *log_segment_holding(const struct shard_log *log, uint64_t offset
                                     uint32_t *out_index);
 /* When the segment's first batch was appended, or later, where damage hides that. */
 uint64_t log_segment_first_ms(const struct shard_log *log, uint32_t index);
+/* The same for any key. */
+uint64_t log_segment_first_key(const struct shard_log *log, uint32_t index, enum log_key key);
+void log_segment_note_first(struct segment *segment, struct index_entry first);
 /* For shard_log_arrivals(): of each batch that is appended, and after a truncation. */
 void log_arrivals_note(struct shard_log *log, const struct batch_header *h);
 void log_arrivals_cut(struct shard_log *log, uint64_t end);
@@ -382,8 +389,15 @@ uint32_t tail_take(const struct tail *tail, uint64_t offset, uint64_t end, size_
 /* The index of the batch that holds `offset`, or UINT32_MAX. */
 uint32_t tail_find(const struct tail *tail, uint64_t offset);
 void log_tail_prune(struct shard_log *log);
+/* The index of the first batch of the pruned tail whose key is at least `value`, or their count. */
+uint32_t log_tail_search(const struct shard_log *log, enum log_key key, uint64_t value);
+/* As shard_log_find_ordinal(), in a pruned tail whose batches `bytes_at` finds. */
+bool tail_find_ordinal(const struct store *store, const struct tail *tail,
+                       const uint8_t *(*bytes_at)(const struct store *store, uint64_t position),
+                       uint64_t ordinal, uint64_t *out_offset);
 
 /* cache.c */
 /* A copy of the batch that was just appended. Only a help: without memory there is none. */
 void log_cache_put(struct shard_log *log, struct tail_entry entry, const uint8_t *bytes);
+bool log_cache_find_ordinal(struct shard_log *log, uint64_t ordinal, uint64_t *out_offset);
 void log_cache_release(struct store *store);

@@ -22,7 +22,9 @@ struct read_job {
     uint32_t tries; /* repairs that it has waited for */
     /* For the reader. */
     char path[STORE_PATH_BYTES], index_path[STORE_PATH_BYTES];
-    uint64_t shard, segment_base, segment_bytes, start, limit, offset, end, time_ms;
+    uint64_t shard, segment_base, segment_bytes, start, limit, offset, end;
+    enum log_key key; /* of a seek, which is to reach `value` */
+    uint64_t value;
     size_t max_bytes;
     uint64_t enough;        /* no batch is wanted that begins here or later */
     bool has_start;         /* else the index file says where to begin */
@@ -53,7 +55,7 @@ static uint64_t start_from_file(const struct read_job *job)
                       "the next reader builds it again");
     }
     const struct index_entry *entry = job->seek != NULL
-                                          ? segment_index_by_time(&index, job->time_ms)
+                                          ? segment_index_by_key(&index, job->key, job->value)
                                           : segment_index_by_offset(&index, job->offset);
     uint64_t start = entry != NULL ? entry->at : 0;
     segment_index_release(&index);
@@ -222,7 +224,7 @@ static void read_run(struct task *task)
     segment_scan_close(&scan);
 }
 
-static void seek_time(struct read_job *job, struct segment_scan *scan, uint64_t start)
+static void seek_key(struct read_job *job, struct segment_scan *scan, uint64_t start)
 {
     scan_from(job, scan, start);
     scan->has_point = false;
@@ -231,7 +233,7 @@ static void seek_time(struct read_job *job, struct segment_scan *scan, uint64_t 
     struct batch_header h = {0};
     struct bytes batch;
     while ((job->status = segment_scan_next(scan, &h, &batch)) == STATUS_OK &&
-           h.append_ms < job->time_ms) {
+           index_entry_key(index_entry_of(&h, 0), job->key) < job->value) {
         job->next = batch_end(&h);
     }
     if (job->status == STATUS_OK) {
@@ -249,9 +251,9 @@ static void seek_run(struct task *task)
         return;
     }
     uint64_t start = job->has_start ? job->start : start_from_file(job);
-    seek_time(job, &scan, start);
+    seek_key(job, &scan, start);
     if (job->status == STATUS_CORRUPT && start > 0 && scan.at == start) {
-        seek_time(job, &scan, 0); /* as in read_run() */
+        seek_key(job, &scan, 0); /* as in read_run() */
     }
     segment_scan_close(&scan);
 }
@@ -399,11 +401,12 @@ enum status store_read(struct store *store, struct log_read *read)
     return STATUS_OK;
 }
 
-/* The segment in which the first batch at or after `ms` lies, or behind which it begins. */
-static const struct segment *segment_by_time(const struct shard_log *log, uint64_t ms,
-                                             uint32_t *out_index)
+/* The segment in which the batch that is sought lies, or behind which it begins. */
+static const struct segment *segment_by_key(const struct read_job *job, uint32_t *out_index)
 {
-    ARRAY_SEARCH(uint32_t, low, log->segment_count, log_segment_first_ms(log, low) < ms);
+    const struct shard_log *log = job->log;
+    ARRAY_SEARCH(uint32_t, low, log->segment_count,
+                 log_segment_first_key(log, low, job->key) < job->value);
     if (low == 0) {
         return NULL;
     }
@@ -411,13 +414,14 @@ static const struct segment *segment_by_time(const struct shard_log *log, uint64
     return log->segment[low - 1];
 }
 
-/* The first in the tail at or after a time, when the tail reaches back before it. */
-static bool seek_tail(struct shard_log *log, uint64_t ms, uint64_t from, uint64_t *out)
+/* The first in the tail that reaches the value, when the tail reaches back before it. */
+static bool seek_tail(const struct read_job *job, uint64_t from, uint64_t *out)
 {
+    struct shard_log *log = job->log;
     log_tail_prune(log);
-    for (uint32_t i = 0; i < log->tail.ring.count; i++) {
+    for (uint32_t i = log_tail_search(log, job->key, job->value); i < log->tail.ring.count; i++) {
         const struct tail_entry *entry = tail_at(&log->tail, i);
-        if (entry->base >= from && entry->append_ms >= ms) {
+        if (entry->base >= from) {
             *out = entry->base;
             return true;
         }
@@ -434,18 +438,17 @@ static void seek_nothing(struct task *task)
 static void seek_aim(struct read_job *job)
 {
     struct shard_log *log = job->log;
-    uint64_t ms = job->time_ms;
     uint32_t index = 0;
     job->cuts = log->cuts;
     job->task.run = seek_nothing;
     log_tail_prune(log);
-    bool in_tail = log->tail.ring.count > 0 && (tail_at(&log->tail, 0)->append_ms < ms ||
+    bool in_tail = log->tail.ring.count > 0 && (log_tail_search(log, job->key, job->value) > 0 ||
                                                 tail_at(&log->tail, 0)->base <= log->log_start);
-    const struct segment *segment = in_tail ? NULL : segment_by_time(log, ms, &index);
+    const struct segment *segment = in_tail ? NULL : segment_by_key(job, &index);
     if (segment == NULL) {
         /* In the tail, or everything is younger. */
         job->next = log->log_start;
-        if (in_tail && !seek_tail(log, ms, 0, &job->next)) {
+        if (in_tail && !seek_tail(job, 0, &job->next)) {
             job->next = log->last.end;
         }
         return;
@@ -454,7 +457,8 @@ static void seek_aim(struct read_job *job)
         job->next = segment->base;
         return;
     }
-    aim(job, segment, segment_index_by_time(&segment->index, ms), index + 1 < log->segment_count);
+    aim(job, segment, segment_index_by_key(&segment->index, job->key, job->value),
+        index + 1 < log->segment_count);
     job->task.run = seek_run;
 }
 
@@ -486,7 +490,7 @@ static void seek_done(struct task *task)
         const struct segment *next = log_segment_holding(log, job->next, &index);
         bool begins_next =
             next != NULL && next->base == job->next && next->base > job->segment_base;
-        if (!begins_next && !seek_tail(log, job->time_ms, job->next, &found)) {
+        if (!begins_next && !seek_tail(job, job->next, &found)) {
             found = log->last.end;
         }
         job->next = begins_next ? job->next : found;
@@ -516,7 +520,8 @@ enum status store_seek(struct store *store, struct log_seek *seek)
     job->store = store;
     job->log = seek->log;
     job->seek = seek;
-    job->time_ms = seek->time_ms;
+    job->key = seek->key;
+    job->value = seek->key == LOG_KEY_ORDINAL_END ? seek->ordinal_end : seek->time_ms;
     job->task.done = seek_done;
     seek_aim(job);
     list_push(&store->reads, &job->link);

@@ -185,6 +185,8 @@ static enum status on_data(struct recovery *recovery, const struct journal_recor
     }
     struct recovered_batch batch = {.base = h.base_offset,
                                     .ms = h.append_ms,
+                                    .ordinal_end = h.ordinal_end,
+                                    .created_max_ms = h.created_max_ms,
                                     .at = record->offset,
                                     .count = h.count,
                                     .epoch = h.epoch,

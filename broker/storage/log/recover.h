@@ -20,6 +20,7 @@
 
 struct recovered_batch {
     uint64_t base, ms, at; /* `at`: in its segment, or in the journal's file */
+    uint64_t ordinal_end, created_max_ms;
     uint64_t segment_base; /* when it lies in one */
     uint32_t count, epoch, crc, prev_crc, bytes;
     uint32_t file; /* of the journal, or IN_SEGMENT */

@@ -36,6 +36,8 @@ static enum status scan_segment(struct shard_log *log, const struct segment *seg
         }
         struct recovered_batch batch = {.base = h.base_offset,
                                         .ms = h.append_ms,
+                                        .ordinal_end = h.ordinal_end,
+                                        .created_max_ms = h.created_max_ms,
                                         .at = at,
                                         .segment_base = segment->base,
                                         .count = h.count,

@@ -13,9 +13,8 @@
 
 enum {
     INDEX_MAGIC = 0x58444957,
-    INDEX_FORMAT = FORMAT_INDEX,
+    INDEX_WITH_ORDINALS = 2,
     INDEX_HEADER_BYTES = 32,
-    INDEX_ENTRY_BYTES = 24
 };
 
 void log_path_join(char out[STORE_PATH_BYTES], const char *dir, const char *name)
@@ -86,13 +85,13 @@ enum status segment_index_reserve(struct segment_index *index)
     return ARRAY_ROOM(index->entry, index->count, index->capacity) ? STATUS_OK : STATUS_NO_MEMORY;
 }
 
-void segment_index_note(struct segment_index *index, uint64_t offset, uint64_t ms, uint64_t at)
+void segment_index_note(struct segment_index *index, struct index_entry entry)
 {
-    if (index->count > 0 && at < index->entry[index->count - 1].at + INDEX_EVERY_BYTES) {
+    if (index->count > 0 && entry.at < index->entry[index->count - 1].at + INDEX_EVERY_BYTES) {
         return;
     }
     CHECK(index->count < index->capacity);
-    index->entry[index->count++] = (struct index_entry){.offset = offset, .ms = ms, .at = at};
+    index->entry[index->count++] = entry;
 }
 
 void segment_index_cut(struct segment_index *index, uint64_t at)
@@ -116,30 +115,50 @@ const struct index_entry *segment_index_by_offset(const struct segment_index *in
     return low == 0 ? NULL : &index->entry[low - 1];
 }
 
-const struct index_entry *segment_index_by_time(const struct segment_index *index, uint64_t ms)
+const struct index_entry *segment_index_by_key(const struct segment_index *index, enum log_key key,
+                                               uint64_t value)
 {
-    ARRAY_SEARCH(uint32_t, low, index->count, index->entry[low].ms < ms);
+    ARRAY_SEARCH(uint32_t, low, index->count, index_entry_key(index->entry[low], key) < value);
     return low == 0 ? NULL : &index->entry[low - 1];
+}
+
+static size_t entry_bytes(uint32_t format)
+{
+    return format == INDEX_WITH_ORDINALS ? 40 : 24;
+}
+
+/* Ordinals never decrease, so the last entry tells whether any has them. */
+static uint32_t format_of(const struct segment_index *index)
+{
+    const struct index_entry *last = index->count > 0 ? &index->entry[index->count - 1] : NULL;
+    return last != NULL && (last->ordinal_end != 0 || last->created_max_ms != 0)
+               ? INDEX_WITH_ORDINALS
+               : OLDEST_INDEX;
 }
 
 enum status segment_index_write(const struct disk *disk, const char *path, uint64_t base,
                                 uint64_t bytes, const struct segment_index *index)
 {
-    size_t size = INDEX_HEADER_BYTES + (size_t)index->count * INDEX_ENTRY_BYTES;
+    uint32_t format = format_of(index);
+    size_t size = INDEX_HEADER_BYTES + index->count * entry_bytes(format);
     AUTO(free_pointer) uint8_t *file = calloc(1, size);
     if (file == NULL) {
         return STATUS_NO_MEMORY;
     }
     put_u32(file, INDEX_MAGIC);
-    put_u32(file + 8, INDEX_FORMAT);
+    put_u32(file + 8, format);
     put_u32(file + 12, index->count);
     put_u64(file + 16, base);
     put_u64(file + 24, bytes);
     for (uint32_t i = 0; i < index->count; i++) {
-        uint8_t *at = file + INDEX_HEADER_BYTES + (size_t)i * INDEX_ENTRY_BYTES;
+        uint8_t *at = file + INDEX_HEADER_BYTES + i * entry_bytes(format);
         put_u64(at, index->entry[i].offset);
         put_u64(at + 8, index->entry[i].ms);
         put_u64(at + 16, index->entry[i].at);
+        if (format == INDEX_WITH_ORDINALS) {
+            put_u64(at + 24, index->entry[i].ordinal_end);
+            put_u64(at + 32, index->entry[i].created_max_ms);
+        }
     }
     put_u32(file + 4, crc32c(0, file + 8, size - 8));
     int fd = disk->open(disk->context, path, O_WRONLY | O_CREAT | O_TRUNC);
@@ -154,9 +173,9 @@ enum status segment_index_write(const struct disk *disk, const char *path, uint6
 static enum status index_decode(const uint8_t *file, size_t size, uint64_t base, uint64_t bytes,
                                 struct segment_index *out)
 {
-    uint32_t count = get_u32(file + 12);
-    if (get_u32(file) != INDEX_MAGIC || get_u32(file + 8) != INDEX_FORMAT ||
-        size != INDEX_HEADER_BYTES + (size_t)count * INDEX_ENTRY_BYTES ||
+    uint32_t format = get_u32(file + 8), count = get_u32(file + 12);
+    if (get_u32(file) != INDEX_MAGIC || format < OLDEST_INDEX || format > FORMAT_INDEX ||
+        size != INDEX_HEADER_BYTES + count * entry_bytes(format) ||
         get_u32(file + 4) != crc32c(0, file + 8, size - 8) || get_u64(file + 16) != base ||
         get_u64(file + 24) != bytes) {
         return STATUS_CORRUPT;
@@ -166,9 +185,13 @@ static enum status index_decode(const uint8_t *file, size_t size, uint64_t base,
         return STATUS_NO_MEMORY;
     }
     for (uint32_t i = 0; i < count; i++) {
-        const uint8_t *at = file + INDEX_HEADER_BYTES + (size_t)i * INDEX_ENTRY_BYTES;
+        const uint8_t *at = file + INDEX_HEADER_BYTES + i * entry_bytes(format);
         entry[i] = (struct index_entry){
             .offset = get_u64(at), .ms = get_u64(at + 8), .at = get_u64(at + 16)};
+        if (format == INDEX_WITH_ORDINALS) {
+            entry[i].ordinal_end = get_u64(at + 24);
+            entry[i].created_max_ms = get_u64(at + 32);
+        }
     }
     *out = (struct segment_index){.entry = entry, .count = count, .capacity = count};
     return STATUS_OK;
@@ -321,7 +344,7 @@ enum status segment_index_build(const struct disk *disk, const char *path, uint6
         if (status != STATUS_OK) {
             break;
         }
-        segment_index_note(&index, h.base_offset, h.append_ms, at);
+        segment_index_note(&index, index_entry_of(&h, at));
     }
     bool whole = status == STATUS_MORE && scan.at == bytes;
     segment_scan_close(&scan);

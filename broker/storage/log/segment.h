@@ -20,10 +20,25 @@ void log_path_segment(char out[STORE_PATH_BYTES], const char *dir, uint64_t shar
 bool log_name_is_shard(const char *name, uint64_t *out_shard);
 bool log_name_is_segment(const char *name, const char *suffix, uint64_t *out_base);
 
-/* One batch about every 64 KiB: the first offset, its time, and where it lies. */
+/* One batch about every 64 KiB: the first offset, where it lies, and its keys (enum log_key). */
 struct index_entry {
     uint64_t offset, ms, at;
+    uint64_t ordinal_end, created_max_ms;
 };
+
+static inline struct index_entry index_entry_of(const struct batch_header *h, uint64_t at)
+{
+    return (struct index_entry){h->base_offset, h->append_ms, at, h->ordinal_end,
+                                h->created_max_ms};
+}
+
+static inline uint64_t index_entry_key(struct index_entry entry, enum log_key key)
+{
+    return key == LOG_KEY_APPEND_MS     ? entry.ms
+           : key == LOG_KEY_ORDINAL_END ? entry.ordinal_end
+                                        : entry.created_max_ms;
+}
+
 struct segment_index {
     struct index_entry *entry;
     uint32_t count, capacity;
@@ -31,17 +46,19 @@ struct segment_index {
 };
 NODISCARD enum status segment_index_reserve(struct segment_index *index);
 /* After segment_index_reserve(). */
-void segment_index_note(struct segment_index *index, uint64_t offset, uint64_t ms, uint64_t at);
+void segment_index_note(struct segment_index *index, struct index_entry entry);
 void segment_index_cut(struct segment_index *index, uint64_t at);
 void segment_index_release(struct segment_index *index);
-/* The last entry with offset <= `offset`, or with ms < `ms`; NULL: none. */
+/* The last entry with offset <= `offset`, or with a key below `value`; NULL: none. */
 const struct index_entry *segment_index_by_offset(const struct segment_index *index,
                                                   uint64_t offset);
-const struct index_entry *segment_index_by_time(const struct segment_index *index, uint64_t ms);
+const struct index_entry *segment_index_by_key(const struct segment_index *index, enum log_key key,
+                                               uint64_t value);
 
 /* OFFSET.index:
  *   0 u32 magic "WIDX"  4 u32 crc over the rest  8 u32 format  12 u32 entries
- *  16 u64 base  24 u64 bytes of the segment  32 entries: u64 offset, u64 ms, u64 at */
+ *  16 u64 base  24 u64 bytes of the segment  32 entries: u64 offset, u64 ms, u64 at
+ * Format 2, which only segments with ordinals get, adds u64 ordinal_end, u64 created_max_ms to each. */
 NODISCARD enum status segment_index_write(const struct disk *disk, const char *path, uint64_t base,
                                           uint64_t bytes, const struct segment_index *index);
 /* CORRUPT, NOT_FOUND: scan the segment instead. */

@@ -177,7 +177,7 @@ static void append_commit(struct shard_log *log, const struct batch_header *h,
         log->segment[log->segment_count++] = segment;
     }
     if (segment->bytes == 0) {
-        segment->first_ms = h->append_ms;
+        log_segment_note_first(segment, index_entry_of(h, 0));
     }
     uint32_t bytes = (uint32_t)batch_bytes(h);
     struct log_point point = {.end = batch_end(h), .epoch = h->epoch, .crc = h->header_crc};
@@ -210,7 +210,7 @@ static void append_commit(struct shard_log *log, const struct batch_header *h,
     if (log->is_read && span->in_bulk_file) {
         log_cache_put(log, entry, span->body);
     }
-    segment_index_note(&segment->index, h->base_offset, h->append_ms, segment->bytes);
+    segment_index_note(&segment->index, index_entry_of(h, segment->bytes));
     log_history_note(log, h->epoch, h->base_offset);
     segment->bytes += bytes;
     segment->end = point.end;
@@ -238,6 +238,9 @@ enum status shard_log_append(struct shard_log *log, const struct batch_header *h
     enum status status = log->store->out != STATUS_OK  ? log->store->out
                          : !has_space(log) && !control ? STATUS_DISK_FULL
                                                        : STATUS_OK;
+    if (status == STATUS_OK && header->has_ordinals) {
+        status = store_require_ordinals(log->store);
+    }
     struct append_plan plan;
     if (status == STATUS_OK) {
         status = plan_append(log, header, &plan);

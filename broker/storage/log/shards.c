@@ -251,13 +251,32 @@ struct segment *log_segment_holding(const struct shard_log *log, uint64_t offset
     return log->segment[low - 1];
 }
 
-/* Times never fall along a log: the next segment that begins with a good batch is no younger. */
-uint64_t log_segment_first_ms(const struct shard_log *log, uint32_t index)
+/* Keys never fall along a log: the next segment that begins with a good batch has no smaller one. */
+uint64_t log_segment_first_key(const struct shard_log *log, uint32_t index, enum log_key key)
 {
     while (index < log->segment_count && log->segment[index]->first_ms == 0) {
         index++;
     }
-    return index < log->segment_count ? log->segment[index]->first_ms : UINT64_MAX;
+    if (index >= log->segment_count) {
+        return UINT64_MAX;
+    }
+    const struct segment *segment = log->segment[index];
+    return index_entry_key((struct index_entry){.ms = segment->first_ms,
+                                                .ordinal_end = segment->first_ordinal_end,
+                                                .created_max_ms = segment->first_created_max_ms},
+                           key);
+}
+
+uint64_t log_segment_first_ms(const struct shard_log *log, uint32_t index)
+{
+    return log_segment_first_key(log, index, LOG_KEY_APPEND_MS);
+}
+
+void log_segment_note_first(struct segment *segment, struct index_entry first)
+{
+    segment->first_ms = first.ms;
+    segment->first_ordinal_end = first.ordinal_end;
+    segment->first_created_max_ms = first.created_max_ms;
 }
 
 struct shard_log *store_find_shard(struct store *store, uint64_t shard)

@@ -172,6 +172,7 @@ static enum status identify(struct store *store, struct error *error)
     if (status != STATUS_OK) {
         return status;
     }
+    store->has_ordinals = identity.format >= DIRECTORY_WITH_ORDINALS;
     uint64_t boot;
     status = disk_boot_read(store->disk, store->dir, &identity, &boot);
     if (status != STATUS_OK) {
@@ -325,6 +326,7 @@ enum status store_new(const struct store_options *options, struct store **out, s
     }
     store->disk = extents_disk(store->extents);
     store->lock_fd = store->event_fd = -1;
+    store->identity_lock = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
     store->direct_bytes = options->direct_bytes;
     list_init(&store->shards);
     list_init(&store->touched);
@@ -472,6 +474,7 @@ void store_free(struct store *store)
         shard_log_free(log);
     }
     free(store->staging);
+    (void)pthread_mutex_destroy(&store->identity_lock);
     log_cache_release(store);
     removals_release(&store->removals);
     extents_free(store->extents);

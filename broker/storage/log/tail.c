@@ -87,6 +87,62 @@ void log_tail_prune(struct shard_log *log)
     tail_prune(&log->tail, journal_low(log->store->journal));
 }
 
+static const uint8_t *ring_bytes_at(const struct store *store, uint64_t position)
+{
+    return journal_at(store->journal, position);
+}
+
+/* The ordinals are taken from the header, so that the entries of other streams need no room for them. */
+static uint64_t tail_key(const struct shard_log *log, uint32_t index, enum log_key key)
+{
+    const struct tail_entry *entry = tail_at(&log->tail, index);
+    if (key == LOG_KEY_APPEND_MS) {
+        return entry->append_ms;
+    }
+    const struct batch_tally tally = batch_peek_tally(ring_bytes_at(log->store, entry->position));
+    return key == LOG_KEY_ORDINAL_END ? tally.ordinal_end : tally.created_max_ms;
+}
+
+uint32_t log_tail_search(const struct shard_log *log, enum log_key key, uint64_t value)
+{
+    ARRAY_SEARCH(uint32_t, index, log->tail.ring.count, tail_key(log, index, key) < value);
+    return index;
+}
+
+bool tail_find_ordinal(const struct store *store, const struct tail *tail,
+                       const uint8_t *(*bytes_at)(const struct store *store, uint64_t position),
+                       uint64_t ordinal, uint64_t *out_offset)
+{
+#define ORDINAL_END(i) batch_peek_tally(bytes_at(store, tail_at(tail, i)->position)).ordinal_end
+    uint32_t count = tail->ring.count, span = 1; /* from the newest, as in tail_find() */
+    while (span < count && ORDINAL_END(count - span) > ordinal) {
+        span *= 8;
+    }
+    uint32_t first = span < count ? count - span : 0;
+    ARRAY_SEARCH(uint32_t, low, count - first, ORDINAL_END(first + low) <= ordinal);
+#undef ORDINAL_END
+    low += first;
+    if (low == count) {
+        return false;
+    }
+    const struct tail_entry *entry = tail_at(tail, low);
+    const struct tail_entry *before = low > 0 ? tail_at(tail, low - 1) : NULL;
+    *out_offset = entry->base;
+    if (before != NULL && before->base + before->count == entry->base) {
+        return true;
+    }
+    struct batch_header h;
+    const struct bytes header = bytes_of(bytes_at(store, entry->position), BATCH_HEADER_BYTES);
+    return batch_header_decode(header, &h) == STATUS_OK && batch_ordinal_begin(&h) <= ordinal;
+}
+
+bool shard_log_find_ordinal(struct shard_log *log, uint64_t ordinal, uint64_t *out_offset)
+{
+    log_tail_prune(log);
+    return tail_find_ordinal(log->store, &log->tail, ring_bytes_at, ordinal, out_offset) ||
+           log_cache_find_ordinal(log, ordinal, out_offset);
+}
+
 uint32_t shard_log_tail(struct shard_log *log, uint64_t offset, uint64_t end, size_t max_bytes,
                         struct log_batch *out, uint32_t capacity)
 {

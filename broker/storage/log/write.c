@@ -155,7 +155,7 @@ static enum status write_piece(struct store *store, const struct segment *segmen
 /* Bulk files need a directory, and an older program must not take what lies there for lost. */
 static enum status begin_bulk(struct store *store)
 {
-    enum status status = disk_identity_raise(store->disk, store->dir, DIRECTORY_WITH_BULK);
+    enum status status = store_raise_format(store, DIRECTORY_WITH_BULK);
     return status == STATUS_OK ? extents_begin(store->extents) : status;
 }
 

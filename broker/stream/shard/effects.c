@@ -89,6 +89,7 @@ static void do_write(struct shard *shard, const struct replica_effect *e,
         }
         producers_wrote(shard, h, appended.rolled);
         shard_note_time(shard, h);
+        ordinals_note_last(shard, h);
         shard->log_generation = h->generation;
         shard->end = batch_end(h);
     }
@@ -108,6 +109,7 @@ static void do_record(struct shard *shard, const struct replica_effect *e)
         what = "truncate";
         shard->truncations++;
         shard->end = e->end;
+        ordinals_forget(shard);
         producers_truncated(shard, e->end);
         status = shard_log_truncate(shard->log, e->end, e->epoch, &lsn);
     } else {
@@ -132,6 +134,7 @@ static void do_install(struct shard *shard, const struct replica_effect *e,
           SHARD_NAME(shard->id), (unsigned long long)e->end);
     shard->truncations++;
     shard->end = shard->log_start = e->end;
+    ordinals_forget(shard);
     if (batches->resume != NULL) {
         resume_installed(shard, batches->resume);
     } else {

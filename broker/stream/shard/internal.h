@@ -6,6 +6,8 @@
  *     deadlines.c       one heap of deadlines for all shards
  *     due.c             which shards periodic tasks visit
  *     put.c             batches of producers
+ *     ordinals.c        what the next batch continues, and places that are known
+ *     lookup.c          searches by ordinal, create time and epoch
  *     receive.c         appends, answers, fences and grants
  *     resign.c          leaders that cannot go on
  *     move.c            learners, leaders that hand over, installed copies
@@ -50,6 +52,20 @@ struct shard_archive {
         uint64_t final_end;  /* the batch that ends there was not listed as a control batch */
         uint64_t next_ms, pause_ms;
     } look_back;
+};
+
+/* A boundary between committed batches, and the ordinal there. */
+struct shard_place {
+    uint64_t offset, ordinal;
+};
+
+enum { PLACES_READ_MAX = 32 };
+struct shard_places {
+    uint64_t committed_end; /* `committed` is of the batch that ends there; 0: of none */
+    struct batch_tally committed;
+    struct shard_place start, first; /* as lookups found them last; offset UINT64_MAX: none did */
+    struct shard_place read[PLACES_READ_MAX]; /* where reads have ended; offset 0: unused */
+    uint32_t next_read;
 };
 
 /* Memory that every received append uses again. */
@@ -138,6 +154,7 @@ uint64_t deadline_next(const struct shard *shard); /* what it has to be set to *
 static inline uint32_t batch_flags_for_core(const struct batch_header *h)
 {
     uint32_t flags = (h->flags & BATCH_CONTROL) != 0 ? REPLICA_BATCH_CONTROL : 0;
+    flags |= h->has_ordinals ? REPLICA_BATCH_ORDINALS : 0;
     return h->control_type == BATCH_SEAL ? flags | REPLICA_BATCH_SEAL : flags;
 }
 
@@ -149,6 +166,19 @@ static inline void shard_note_time(struct shard *shard, const struct batch_heade
         shard->record_ms = h->append_ms;
     }
 }
+
+/* ordinals.c */
+/* The log ends with this batch. */
+static inline void ordinals_note_last(struct shard *shard, const struct batch_header *h)
+{
+    shard->tally = batch_tally_of(h);
+    shard->tally_end = batch_end(h);
+}
+/* The log was cut or installed. */
+void ordinals_forget(struct shard *shard);
+/* What the first batch of an epoch continues. CORRUPT, BUSY, IO: it cannot be written now. */
+NODISCARD enum status ordinals_before_epoch(struct shard *shard, struct batch_tally *out);
+struct shard_places *ordinals_places(struct shard *shard); /* NULL: out of memory */
 
 /* put.c */
 void puts_committed(struct shard *shard, uint64_t end);

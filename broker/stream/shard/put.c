@@ -248,7 +248,8 @@ static struct batch_slot slot_of(const struct shard *shard, const struct replica
                                .append_ms = append_time(shard),
                                .epoch = slot->epoch,
                                .prev_crc = slot->prev_crc,
-                               .generation = shard->generation};
+                               .generation = shard->generation,
+                               .before = shard->tally};
 }
 
 /* The salt for the next batch. IO: there is no randomness. */
@@ -300,6 +301,8 @@ NODISCARD static enum status append(struct shard *shard, const struct replica_sl
     uint8_t head[BATCH_HEADER_BYTES];
     memcpy(head, batch.data, sizeof(head));
     struct batch_slot fields = slot_of(shard, slot);
+    fields.ordinals = put->ordinals;
+    fields.created_ms = put->has_created_ms ? put->created_ms : fields.append_ms;
     struct batch_header h;
     batch_assign(head, &fields, &h);
     struct bytes payload = bytes_of(batch.data + sizeof(head), batch.size - sizeof(head));
@@ -311,6 +314,7 @@ NODISCARD static enum status append(struct shard *shard, const struct replica_sl
     put->base_offset = h.base_offset;
     put->end = batch_end(&h);
     put->append_ms = h.append_ms;
+    put->ordinal = batch_ordinal_begin(&h);
     put->duplicate = false;
     /* Waits before the step: in a shard of one replica the step may already commit it. */
     wait_for_answer(shard, put);
@@ -359,7 +363,7 @@ enum status shard_put(struct shard *shard, struct bytes batch, struct shard_put 
     }
     put->shard = shard;
     put->generation = shard->generation;
-    put->count = h.count;
+    put->count = put->ordinals = h.count;
     put->records = (struct bytes){0};
     struct token_batch original;
     status = check_producer(shard, &h, &original, error);
@@ -434,7 +438,7 @@ void shard_append_seal(struct shard *shard, uint32_t epoch)
           (unsigned long long)h.base_offset, status_text(status));
 }
 
-/* BUSY, IO, and what replica_slot() says: nothing was proposed. */
+/* BUSY, IO, CORRUPT, and what replica_slot() says: nothing was proposed. */
 NODISCARD static enum status propose_epoch_start(struct shard *shard, uint32_t epoch, bool lineage,
                                                  struct batch_header *out)
 {
@@ -459,6 +463,10 @@ NODISCARD static enum status propose_epoch_start(struct shard *shard, uint32_t e
         return STATUS_BUSY;
     }
     struct batch_slot fields = slot_of(shard, &slot);
+    status = shard->open ? STATUS_OK : ordinals_before_epoch(shard, &fields.before);
+    if (status != STATUS_OK) {
+        return status;
+    }
     batch_make_epoch_start(&start, &fields, batch, out);
     const struct bytes part = bytes_of(batch, sizeof(batch));
     return propose(shard, &slot, &part, 1, out, 0);

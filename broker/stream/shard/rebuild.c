@@ -393,6 +393,9 @@ static void take_read(struct shard *shard, const struct log_read *read)
         rest = bytes_of(rest.data + batch_bytes(&h), rest.size - batch_bytes(&h));
         shard_note_time(shard, &h);
         note_generation(shard, &h);
+        if (batch_end(&h) == shard->end) {
+            ordinals_note_last(shard, &h);
+        }
         if (scan && batch_end(&h) > shard->producers_upto) {
             add_read(shard, &h);
         }

@@ -95,7 +95,11 @@ NODISCARD static enum status admit_batches(struct shard *shard, uint32_t at, uin
 {
     struct shards *set = shard->set;
     const struct scratch *s = &set->scratch;
-    enum status status = shard_log_admit(shard->log, journal_bytes(s, at, *count));
+    enum status status =
+        s->headers[at + *count - 1].has_ordinals ? store_require_ordinals(set->store) : STATUS_OK;
+    if (status == STATUS_OK) {
+        status = shard_log_admit(shard->log, journal_bytes(s, at, *count));
+    }
     while (status == STATUS_TOO_LARGE && *count > 1) {
         *count /= 2;
         status = shard_log_admit(shard->log, journal_bytes(s, at, *count));
@@ -281,11 +285,13 @@ enum status shard_take_grant(struct shard *shard, const struct shard_grant *gran
     /* For EPOCH_START, which the step may write; a grant that is void changes nothing (R17). */
     uint32_t generation = shard->generation;
     bool waits_for_parents = shard->waits_for_parents, is_closed = shard->is_closed;
+    bool wants_ordinals = shard->wants_ordinals;
     /* The log may know more than controllers that were restored from a backup. */
     shard->generation =
         grant->generation > shard->log_generation ? grant->generation : shard->log_generation;
     shard->waits_for_parents = grant->waits_for_parents && !shard->was_opened;
     shard->is_closed = grant->is_closed;
+    shard->wants_ordinals = grant->has_ordinals;
     struct replica_input *in = shard_input(shard, REPLICA_GRANT);
     in->epoch = grant->epoch;
     in->id = grant->replica;
@@ -299,6 +305,7 @@ enum status shard_take_grant(struct shard *shard, const struct shard_grant *gran
         shard->generation = generation;
         shard->waits_for_parents = waits_for_parents;
         shard->is_closed = is_closed;
+        shard->wants_ordinals = wants_ordinals;
     } else if (shard->role == REPLICA_LEADING) {
         tell_who_is_away(shard, &grant->config);
         if (!shard->producers_built) {

@@ -1,6 +1,6 @@
 /* A recovered shard goes on at the archived end (docs/internals/archive.md, A21 and A24). The core
  * installs the log there. No batch of that log says what came before, so the grant does: the
- * recovery generation and the producers. */
+ * recovery generation, the ordinal and the producers. */
 #include "base/check.h"
 #include "base/shard_names.h"
 #include "base/trace.h"
@@ -36,6 +36,8 @@ void resume_installed(struct shard *shard, const struct shard_resume *resume)
     producers_cut(shard, resume->producers.size > 0 ? 0 : shard->commit);
     add_producers(shard, resume);
     producers_begin_at(shard, resume->point.end);
+    shard->tally = resume->tally;
+    shard->tally_end = resume->point.end;
     shard->lineage_base = 0;
     shard->log_generation = shard->producers_generation = resume->generation;
     shard->generation =
@@ -55,6 +57,10 @@ void resume_prepare(struct shard *shard, const struct shard_resume *resume)
     }
     if (shard->log_generation < resume->generation) {
         shard->log_generation = resume->generation;
+    }
+    if (shard->log_start == shard->end) {
+        shard->tally = resume->tally;
+        shard->tally_end = shard->end;
     }
     /* A log without a segment has no snapshot: a restart has lost its table. */
     if (shard_log_segment_bytes(shard->log) == 0) {

@@ -152,6 +152,12 @@ struct shard {
     uint64_t last_ms;   /* append time of the newest batch: the next one's is never below */
     uint64_t record_ms; /* ditto of the newest with records; 0: none was seen since the start */
 
+    /* Of ordinals (broker/stream/shard/ordinals.h). */
+    bool wants_ordinals; /* says the grant */
+    uint64_t tally_end;  /* `tally` is of the batch that ends there; a leader's is the last */
+    struct batch_tally tally;
+    struct shard_places *places; /* what lookups have found; NULL: there was none */
+
     /* Of encryption, in the epoch that we lead (broker/storage/crypt/crypt.h). */
     struct shard_salt {
         uint32_t epoch; /* 0: none yet */
@@ -271,14 +277,16 @@ NODISCARD enum status shard_floor(struct shard *shard, uint32_t epoch);
 
 /* Where a recovered shard goes on (A21, A24). */
 struct shard_resume {
-    struct log_point point; /* end 0: there is none */
-    uint32_t generation;    /* of the batch that ends there */
-    struct bytes producers; /* batch headers, oldest first; borrowed for the call */
+    struct log_point point;   /* end 0: there is none */
+    uint32_t generation;      /* of the batch that ends there */
+    struct batch_tally tally; /* ditto */
+    struct bytes producers;   /* batch headers, oldest first; borrowed for the call */
 };
 
 struct shard_grant {
     uint32_t epoch, generation;
     bool waits_for_parents, is_closed;
+    bool has_ordinals; /* the epoch belongs to a topic of Kafka */
     struct shard_resume resume;
     struct replica_id replica;
     uint64_t boot;
@@ -393,6 +401,12 @@ size_t shard_list_gaps(const struct shard *shard, uint64_t *out, size_t capacity
 
 /* ---- puts ---- */
 
+/* Of an open leader: whether it writes batches of format 2. */
+static inline bool shard_has_ordinals(const struct shard *shard)
+{
+    return shard->tally.has_ordinals;
+}
+
 /* Embedded in what waits for it. */
 struct shard_put {
     struct list node;
@@ -405,6 +419,10 @@ struct shard_put {
     struct bytes opened;        /* in: ... which are these, if the batch is compressed */
     uint32_t keeper;            /* in: a broker that has the batch in struct kept; 0: none */
     uint32_t third_ms;          /* in: once committed it waits so long at most for its last copy */
+    uint32_t ordinals;          /* its user records, if shard_has_ordinals() */
+    bool has_created_ms;        /* in: else their create time is the append time */
+    uint64_t created_ms;        /* in: the greatest of their create times, at most INT64_MAX */
+    uint64_t ordinal;           /* of the first of them */
     uint32_t pace_ms;           /* once done: the producer should send nothing for so long */
     bool duplicate; /* it was in the log already; base_offset is the original's, append_ms 0 */
     enum status status;

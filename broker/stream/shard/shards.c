@@ -19,6 +19,7 @@ static void shard_release(struct shard *shard)
     producer_table_free(shard->producers);
     free(shard->waiting_grant);
     archive_forget(shard);
+    ordinals_forget(shard);
     shard->replica = NULL;
     shard->producers = NULL;
     shard->waiting_grant = NULL;

@@ -1,0 +1,96 @@
+/* What a leader's next batch continues, and what is remembered of the ordinals in its log. */
+#include "broker/stream/shard/ordinals.h"
+
+#include <stdlib.h>
+
+#include "broker/stream/shard/internal.h"
+
+void ordinals_forget(struct shard *shard)
+{
+    shard->tally = (struct batch_tally){0};
+    shard->tally_end = 0;
+    free(shard->places);
+    shard->places = NULL;
+}
+
+static bool is_tally_known(const struct shard *shard)
+{
+    return shard->tally_end == shard->end;
+}
+
+/* A log that has ordinals and no batch is elected only by force (R18), so a LINEAGE follows. Each
+ * earlier one took its offsets, which bounds the ordinals that were given. */
+static struct batch_tally tally_of_unknown_past(const struct shard *shard)
+{
+    struct batch_tally tally = batch_tally_begin(shard->log_generation);
+    if (shard->log_generation < shard->generation) {
+        tally.ordinal_end += shard->end / BATCH_LINEAGE_OFFSETS * BATCH_LINEAGE_ORDINALS;
+    }
+    return tally;
+}
+
+enum status ordinals_before_epoch(struct shard *shard, struct batch_tally *out)
+{
+    struct store *store = shard->set->store;
+    bool has_batch = shard->end > shard->log_start;
+    *out = is_tally_known(shard) ? shard->tally : (struct batch_tally){0};
+    if (!is_tally_known(shard) && has_batch && store_has_ordinals(store)) {
+        enum status status = shard_log_tally_at(shard->log, shard->end, out);
+        if (status != STATUS_OK) {
+            return status;
+        }
+    }
+    if (!out->has_ordinals && shard->wants_ordinals) {
+        *out = has_batch || is_tally_known(shard) ? batch_tally_begin(shard->log_generation)
+                                                  : tally_of_unknown_past(shard);
+    }
+    return out->has_ordinals ? store_require_ordinals(store) : STATUS_OK;
+}
+
+struct shard_places *ordinals_places(struct shard *shard)
+{
+    if (shard->places == NULL) {
+        shard->places = calloc(1, sizeof(*shard->places));
+        if (shard->places != NULL) {
+            shard->places->start.offset = shard->places->first.offset = UINT64_MAX;
+        }
+    }
+    return shard->places;
+}
+
+enum status shard_committed_tally(struct shard *shard, struct batch_tally *out)
+{
+    if (!shard->open || shard->set->out) {
+        return STATUS_NOT_LEADER;
+    }
+    if (shard->commit == shard->tally_end) {
+        *out = shard->tally;
+        return STATUS_OK;
+    }
+    struct shard_places *places = ordinals_places(shard);
+    if (places == NULL) {
+        return STATUS_NO_MEMORY;
+    }
+    if (places->committed_end != shard->commit) {
+        if (shard_log_tally_at(shard->log, shard->commit, &places->committed) != STATUS_OK) {
+            return STATUS_CORRUPT;
+        }
+        places->committed_end = shard->commit;
+    }
+    *out = places->committed;
+    return STATUS_OK;
+}
+
+void shard_note_read(struct shard *shard, const struct batch_header *last)
+{
+    struct shard_places *places = last->has_ordinals ? ordinals_places(shard) : NULL;
+    if (places != NULL) {
+        places->read[places->next_read++ % PLACES_READ_MAX] =
+            (struct shard_place){batch_end(last), last->ordinal_end};
+    }
+}
+
+uint64_t shard_first_ordinal(const struct shard *shard)
+{
+    return shard->places != NULL ? shard->places->first.ordinal : 0;
+}
