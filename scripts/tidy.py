@@ -38,6 +38,7 @@ LAYERS = {
     "lib/usage": "lib/record lib/record/file lib/team proto/schema",
     "lib/identity": "proto/schema",
     "lib/risk": "",
+    "lib/kafka_topic": "lib/archive proto/schema",
     "lib/team": "lib/iam/rights proto/schema",
     "lib/dynamodb": "",
     "lib/gzip": "",
@@ -100,7 +101,7 @@ LAYERS = {
     "controller/state/db": "lib/usage lib/archive lib/dynamodb proto/schema",
     "controller/state": "lib/access controller/state/db controller/core/election controller/core/moves controller/core proto/schema",
     "controller/state/command": "lib/team lib/identity lib/flow lib/iam lib/access lib/archive lib/delivery/spec lib/dynamodb proto/wire proto/schema "
-                                "controller/state/db controller/core/lease controller/core/moves controller/core controller/state",
+                                "controller/state/db controller/core/lease controller/core/moves controller/core controller/state lib/kafka_topic",
     "controller/state/watch": "proto/schema controller/state/db controller/core/moves",
     "controller/context": "lib/access proto/net proto/schema controller/state/command controller/raft lib/iam lib/iam/rights proto/route "
                           "controller/state controller/state/db controller/core controller/core/scaling controller/state/watch",
@@ -112,7 +113,7 @@ LAYERS = {
     "controller/gateway/kms": "lib/access lib/aws lib/iam/rights controller/state controller/state/secret",
     "controller/gateway": "lib/oidc lib/access lib/aws lib/iam lib/iam/rights proto/net proto/schema controller/active controller/context "
                           "controller/gateway/iam controller/gateway/kms controller/state/db controller/state/secret lib/delivery/spec",
-    "controller/rpc": "lib/risk controller/state/db "
+    "controller/rpc": "lib/risk lib/kafka_topic controller/state/db "
                       "lib/access lib/iam lib/iam/rights lib/aws lib/delivery/spec lib/dynamodb lib/process proto/net proto/schema controller/active "
                       "controller/gateway controller/raft controller/context controller/core controller/core/lease controller/state controller/state/secret",
     "controller/server": "lib/process proto/rpc proto/net controller/raft controller/state/db controller/rpc controller/state/secret",
@@ -147,10 +148,11 @@ PARTS = {
                     "lib/objects lib/oidc lib/process lib/topics proto/net lib/gzip lib/record",
     "apps/cli": "lib/flow lib/access lib/analytics lib/archive apps/status lib/topics lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec "
                 "apps/analytics/definition apps/analytics/live lib/usage lib/record lib/record/file lib/gzip lib/sql/plan "
-                "apps/analytics/prepare apps/analytics/tables lib/sql/task client/admin client/reader proto/schema",
+                "apps/analytics/prepare apps/analytics/tables lib/sql/task client/admin client/reader proto/schema lib/kafka_topic",
 }
 # Folders whose headers are all public; and everywhere the list of what mutants leave out.
-OPEN = ("apps/analytics/definition", "apps/analytics/live", "apps/archivist/core", "apps/delivery/parquet", "apps/delivery/record",
+OPEN = ("lib/kafka_topic",
+        "apps/analytics/definition", "apps/analytics/live", "apps/archivist/core", "apps/delivery/parquet", "apps/delivery/record",
         "apps/delivery/sink", "apps/status", "base", "broker/cluster/health", "broker/cluster/peers", "broker/cluster/repair",
         "broker/gateway", "broker/gateway/keys", "broker/storage/crypt", "client/cluster", "client/handle", "client/reader",
         "controller/context", "controller/core", "controller/core/moves", "controller/state", "lib/analytics", "lib/archive", "lib/aws",
@@ -176,7 +178,7 @@ PUBLIC = ("lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/sql/value/rules.h",
           "apps/delivery/catalog/commit.h")
 PURE = ("apps/analytics/exchange/", "apps/analytics/schedule/", "apps/archivist/core/", "apps/delivery/window/", "apps/topics/fanout/",
         "apps/analytics/live/phase", "apps/delivery/iceberg/", "apps/worker/probes", "lib/identity/", "lib/risk/", "lib/usage/", "lib/team/",
-        "broker/kafka/wire/", "broker/stream/quota/",
+        "broker/kafka/wire/", "broker/stream/quota/", "lib/kafka_topic/",
         "broker/cluster/health/", "broker/queue/core/", "broker/replica/", "broker/stream/history/", "broker/stream/shard/payload_cache",
         "controller/core/", "lib/access/", "lib/archive/", "lib/dynamodb/", "lib/flow/", "lib/iam/", "proto/rpc/", "proto/wire/")
 # Who may ask the policies directly.

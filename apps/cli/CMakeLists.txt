@@ -20,7 +20,7 @@ weir_library(client_program
     SOURCES common/input.c common/names.c common/place.c common/profile.c common/program.c common/signals.c common/usage.c common/values.c
             ${CMAKE_CURRENT_BINARY_DIR}/completion_scripts.c common/completion.c
             common/command.c common/complete.c common/former.c common/help.c common/weir_commands.c common/weirctl_commands.c
-            stream/app_change.c stream/app_reset.c stream/reset_plan.c stream/apps.c stream/consumers.c stream/control.c stream/limits.c stream/settings.c stream/streams.c
+            stream/app_change.c stream/app_reset.c stream/reset_plan.c stream/apps.c stream/consumers.c stream/control.c stream/kafka.c stream/limits.c stream/settings.c stream/streams.c
             cluster/balance.c cluster/bundle.c cluster/certificates.c cluster/controllers.c cluster/events.c
             cluster/disks.c cluster/figures.c cluster/limits.c cluster/moves.c cluster/skip_damage.c cluster/teams.c
             cluster/operate.c cluster/processes.c cluster/top.c cluster/top_json.c cluster/upgrade_check.c
@@ -36,7 +36,7 @@ weir_library(client_program
             delivery/delivery.c delivery/delivery_schema.c delivery/delivery_show.c delivery/delivery_target.c
             delivery/delivery_invoke.c delivery/delivery_tools.c delivery/delivery_update.c topic/topic.c
             topic/bulk.c topic/call.c topic/manage.c topic/publish.c cluster/space.c
-    LINK access archive status cli_dev iam iam_rights client_cli client_multilang client_upgrade weir_client
+    LINK access archive lib_kafka_topic status cli_dev iam iam_rights client_cli client_multilang client_upgrade weir_client
          analytics_live analytics_definition analytics_configuration analytics_prepare analytics_tables delivery_spec record_search topics usage_prices)
 target_compile_definitions(client_program PRIVATE WEIR_VERSION="${PROJECT_VERSION}")
 

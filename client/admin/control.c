@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/cleanup.h"
 #include "client/admin/admin.h"
 
 /* What the message points to. */
@@ -176,4 +177,39 @@ enum weir_status weir_stream_change(struct weir_client *client, const char *name
                                     const struct weir_change *from, struct weir_error *error)
 {
     return change(client, name, from, ADMIN_WAIT(from->timeout_ms, NULL, error));
+}
+
+enum weir_status weir_stream_kafka(struct weir_client *client, const char *name,
+                                   const struct weir_kafka_change *from, struct weir_error *error)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    Weir__KafkaChange kafka = WEIR__KAFKA_CHANGE__INIT;
+    Weir__KafkaSetting *set = arena_take(&arena, (from->setting_count + 1) * sizeof(*set));
+    kafka.set = arena_take(&arena, (from->setting_count + 1) * sizeof(Weir__KafkaSetting *));
+    kafka.remove = arena_take(&arena, (from->setting_count + 1) * sizeof(char *));
+    if (set == NULL || kafka.set == NULL || kafka.remove == NULL) {
+        return handle_error(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    kafka.action = from->off ? WEIR__KAFKA_CHANGE__ACTION__OFF : WEIR__KAFKA_CHANGE__ACTION__ON;
+    for (size_t i = 0; i < from->setting_count; i++) {
+        weir__kafka_setting__init(&set[i]);
+        set[i].name = admin_text(from->settings[i].name);
+        set[i].value = admin_text(from->settings[i].value);
+        if (from->settings[i].value == NULL) {
+            kafka.remove[kafka.n_remove++] = set[i].name;
+        } else {
+            kafka.set[kafka.n_set++] = &set[i];
+        }
+    }
+    Weir__StreamControl body = WEIR__STREAM_CONTROL__INIT;
+    body.name = admin_text(name);
+    body.kind_case = WEIR__STREAM_CONTROL__KIND_KAFKA;
+    body.kafka = &kafka;
+    const struct admin_question question = {.method = RPC_STREAM_CONTROL,
+                                            .body = &body.base,
+                                            .changes = true,
+                                            .stream = name,
+                                            .then = from->no_wait ? NULL : admin_wait,
+                                            .wait = &until_known};
+    return admin_ask(client, &question, ADMIN_WAIT(from->timeout_ms, NULL, error));
 }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include <weir/control.h>
 #include <weir/metadata.h>
 
 #include <weir/archive.h>
@@ -73,6 +74,12 @@ uint64_t weir_stream_newest_ms(const struct weir_stream *stream, uint32_t shard)
 uint32_t weir_stream_retention_mib(const struct weir_stream *stream)
 {
     return admin_stream_attributes(stream)->retention_mib;
+}
+
+uint32_t weir_stream_partitions(const struct weir_stream *stream)
+{
+    const Weir__KafkaTopic *topic = admin_stream_attributes(stream)->kafka;
+    return topic == NULL ? 0 : (uint32_t)topic->n_shards;
 }
 
 const char *weir_stream_key(const struct weir_stream *stream)

@@ -10,6 +10,10 @@ const Weir__StreamAttributes *admin_stream_attributes(const struct weir_stream *
 
 /* For a result of weir_stream_list(): how many shards of list->streams[index] take records. */
 uint32_t admin_open_shards(const struct weir_stream_list *list, size_t index);
+/* The same: whether it is a Kafka topic. */
+bool admin_is_topic(const struct weir_stream_list *list, size_t index);
+/* The same: whether any stream of the cluster has ever been one. */
+bool admin_has_had_topics(const struct weir_stream_list *list);
 
 /* For a result of weir_stream_list_cached(): whether the caller is denied the consumers of
  * list->streams[index]. */

@@ -161,6 +161,12 @@ void handle_register_broker(struct controller *c, struct session_call *call,
             call, STATUS_UNSUPPORTED, NULL,
             "this cluster has identity providers, whose subjects the older version of broker-%u would ignore in policies",
             in->broker);
+    } else if (session_commands(call->session) < COMMAND_VERSION_7 &&
+               watch_settings(c->watch)->has_kafka) {
+        session_reply_error(
+            call, STATUS_UNSUPPORTED, NULL,
+            "this cluster has had Kafka topics, whose records the older version of broker-%u cannot read: upgrade it",
+            in->broker);
     } else if (!has_to_wait(c, call, in)) {
         ((struct client *)session_data(call->session))->knows_archive = in->knows_archive;
         ((struct client *)session_data(call->session))->knows_queues = in->knows_queues;

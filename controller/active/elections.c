@@ -334,6 +334,9 @@ static void fill_grant(const struct controller *c, struct item *item,
     out->prev_config = config_message(&item->prev, &effect->prev_cfg);
     out->generation = row == NULL ? 0 : row->generation;
     out->waits_for_parents = row != NULL && row->lineage.state == DB_SHARD_WAITING;
+    const Weir__StreamAttributes *stream = watch_attributes(c->watch, (uint32_t)(out->shard >> 32));
+    out->has_ordinals = stream != NULL && stream->kafka != NULL && row != NULL &&
+                        row->lineage.state != DB_SHARD_CLOSED;
 }
 
 /* False: a point cannot be read, and no grant may go without it. */

@@ -24,6 +24,19 @@ static void propose(struct controller *c, uint32_t stream, uint64_t change)
     command_of_ours(c, &COMMAND(STREAM_SETTLED, stream_settled, &settled), 1);
 }
 
+/* Until then a former leader may acknowledge records that are not in the topic. */
+static bool awaits_leaders(const struct controller *c, uint32_t stream,
+                           const Weir__KafkaTopic *topic)
+{
+    for (size_t i = 0; topic != NULL && topic->is_starting && i < topic->n_shards; i++) {
+        const struct db_shard *shard = watch_shard(c->watch, db_shard_id(stream, topic->shards[i]));
+        if (shard != NULL && shard->phase != DB_SHARD_DELETED && shard->leader.broker == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Goes on until nothing waits: a command of ours may get lost. */
 static uint64_t tick(struct controller *c)
 {
@@ -33,7 +46,10 @@ static uint64_t tick(struct controller *c)
     const struct db_stream *const *streams = watch_streams_in(c->watch, WATCH_UNSETTLED, &count);
     bool any = count > 0;
     for (size_t i = 0; sent && i < count; i++) {
-        propose(c, streams[i]->id, watch_attributes(c->watch, streams[i]->id)->change);
+        const Weir__StreamAttributes *attributes = watch_attributes(c->watch, streams[i]->id);
+        if (!awaits_leaders(c, streams[i]->id, attributes->kafka)) {
+            propose(c, streams[i]->id, attributes->change);
+        }
     }
     own(c)->until_ms = !any ? 0 : sent ? now + PATIENCE_MS : own(c)->until_ms;
     return any ? now + LOOK_MS : 0;

@@ -2,6 +2,7 @@
 #include "base/stream_name.h"
 #include "controller/rpc/judgment.h"
 #include "lib/iam/rights/resource.h"
+#include "lib/kafka_topic/settings.h"
 
 bool judge_create_stream(struct judgment *j, const Weir__CreateStream *in)
 {
@@ -89,6 +90,23 @@ static bool allows_retention_size(struct judgment *j, uint32_t mib, struct acces
                       stream);
 }
 
+static bool allows_kafka(struct judgment *j, const Weir__KafkaChange *in,
+                         struct access_resource stream)
+{
+    const struct db_stream *row = watch_stream_find(j->c->watch, stream.name);
+    unsigned needs = row == NULL || stream.stream == NULL
+                         ? KAFKA_NEEDS_MODE
+                         : kafka_change_needs(stream.stream, row->retention_hours, in);
+    return ((needs & KAFKA_NEEDS_MODE) == 0 ||
+            judge_rule(j, ACCESS_kinesis_UpdateStreamMode, stream)) &&
+           ((needs & KAFKA_NEEDS_RECORD_SIZE) == 0 ||
+            judge_rule(j, ACCESS_kinesis_UpdateMaxRecordSize, stream)) &&
+           ((needs & KAFKA_NEEDS_LONGER) == 0 ||
+            judge_rule(j, ACCESS_kinesis_IncreaseStreamRetentionPeriod, stream)) &&
+           ((needs & KAFKA_NEEDS_SHORTER) == 0 ||
+            judge_rule(j, ACCESS_kinesis_DecreaseStreamRetentionPeriod, stream));
+}
+
 static bool allows_limiting(struct judgment *j, struct access_resource stream)
 {
     return judge_rule(j, ACCESS_weir_LimitStream, access_cluster) &&
@@ -135,6 +153,8 @@ bool judge_stream_control(struct judgment *j, const Weir__StreamControl *in)
         return allows_limiting(j, stream);
     case WEIR__STREAM_CONTROL__KIND_DISTRIBUTION:
         return judge_rule(j, ACCESS_kinesis_UpdateStreamRecordDistributionStrategy, stream);
+    case WEIR__STREAM_CONTROL__KIND_KAFKA:
+        return allows_kafka(j, in->kafka, stream);
     case WEIR__STREAM_CONTROL__KIND_MODE:
     case WEIR__STREAM_CONTROL__KIND_THIRD_COPY:
         return judge_rule(j, ACCESS_kinesis_UpdateStreamMode, stream);

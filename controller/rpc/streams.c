@@ -8,9 +8,10 @@
 #include "controller/active/stamps.h"
 #include "controller/rpc/internal.h"
 #include "controller/state/secret/secret.h"
+#include "lib/kafka_topic/settings.h"
 #include "proto/schema/command_version.h"
 
-enum { STREAM_ID_TEXT = 24 };
+enum { STREAM_ID_TEXT = 24, TOPIC_ID_BYTES = 16 };
 
 static void answer_empty(struct controller *c, struct session_call *call, struct bytes body)
 {
@@ -43,8 +44,41 @@ static void make_stream_id(char out[STREAM_ID_TEXT + 1])
     out[STREAM_ID_TEXT] = '\0';
 }
 
+/* Checks a change of a Kafka topic, and gives it its ID. False: the call was answered. */
+static bool prepare_kafka(const struct controller *c, struct session_call *call,
+                          Weir__KafkaChange *in)
+{
+    struct error error;
+    enum status status = kafka_change_check(in, &error);
+    if ((unsigned)in->action > WEIR__KAFKA_CHANGE__ACTION__OFF ||
+        (in->action == WEIR__KAFKA_CHANGE__ACTION__OFF && in->n_set + in->n_remove > 0)) {
+        status = error_set(&error, STATUS_INVALID,
+                           "Only a stream that is switched on has Kafka settings.");
+    } else if (!watch_settings(c->watch)->has_kafka &&
+               !servers_have_reached(c, COMMAND_VERSION_7)) {
+        status = error_set(
+            &error, STATUS_UNSUPPORTED,
+            "a broker or controller runs 1.1 or older, which does not know Kafka topics, or has "
+            "yet to report its version: see weirctl upgrade check");
+    }
+    free(in->id.data);
+    in->id = (ProtobufCBinaryData){.data = malloc(TOPIC_ID_BYTES), .len = TOPIC_ID_BYTES};
+    if (in->id.data == NULL) {
+        status = error_set(&error, STATUS_NO_MEMORY, "out of memory");
+    }
+    if (status != STATUS_OK) {
+        session_reply_error(call, status, NULL, "%s", error.text);
+        return false;
+    }
+    random_fill(in->id.data, TOPIC_ID_BYTES);
+    return true;
+}
+
 void handle_create_stream(struct controller *c, struct session_call *call, Weir__CreateStream *in)
 {
+    if (in->kafka != NULL && !prepare_kafka(c, call, in->kafka)) {
+        return;
+    }
     Weir__CmdCreateStream create;
     weir__cmd_create_stream__init(&create);
     create.name = in->name;
@@ -58,6 +92,7 @@ void handle_create_stream(struct controller *c, struct session_call *call, Weir_
     create.max_record_kib = in->max_record_kib;
     create.warm_mibps = in->warm_mibps;
     create.spread = in->spread;
+    create.kafka = in->kafka;
     /* With it, the stream's own tags would not choose its team. */
     create.for_firehose = in->for_firehose && call->caller.role != RPC_ROLE_USER;
     create.tags = in->tags;
@@ -202,6 +237,7 @@ void handle_stream_control(struct controller *c, struct session_call *call, Weir
 {
     enum status status = check_control(c, call, in);
     bool deletes = in->kind_case == WEIR__STREAM_CONTROL__KIND_DELETE_STREAM;
+    bool is_of_kafka = in->kind_case == WEIR__STREAM_CONTROL__KIND_KAFKA;
     if (status != STATUS_OK) {
         session_reply_error(call, status, NULL, "this change of a stream: %s", status_text(status));
     } else if (in->kind_case == WEIR__STREAM_CONTROL__KIND_RETENTION_SIZE &&
@@ -210,14 +246,18 @@ void handle_stream_control(struct controller *c, struct session_call *call, Weir
             call, STATUS_INVALID, NULL,
             "a broker or controller runs 1.1 or older, which ignores a size, or has "
             "yet to report its version: see weirctl upgrade check");
-    } else if (!deletes || !reject_while_displaced(c, call)) {
+    } else if (is_of_kafka ? prepare_kafka(c, call, in->kafka)
+                           : !deletes || !reject_while_displaced(c, call)) {
+        bool touches_shards =
+            deletes || (is_of_kafka && in->kafka->action == WEIR__KAFKA_CHANGE__ACTION__ON);
         Weir__CmdStreamControl control = WEIR__CMD_STREAM_CONTROL__INIT;
         control.control = in;
         control.warm_shards = warm_shards_of(c, in);
         Weir__Command command = COMMAND(STREAM_CONTROL, stream_control, &control);
         command.request = in->request;
         command_for_call(c, call, &command,
-                         deletes ? weight_of(c, in->name) : 1 + control.warm_shards, answer_stream);
+                         touches_shards ? weight_of(c, in->name) : 1 + control.warm_shards,
+                         answer_stream);
     }
 }
 

@@ -76,6 +76,22 @@ CASE(settings_are_stored_and_logged)
     assert_int_equal(retention_of("settings"), 0);
 }
 
+CASE(a_stream_becomes_a_kafka_topic)
+{
+    const struct weir_kafka_setting two_days = {"retention.ms", "172800000"}, unknown = {"a", "1"};
+    struct weir_kafka_change change = {.settings = &unknown, .setting_count = 1};
+    struct weir_stream *stream;
+    create_filled("kafka");
+    RETURNS(WEIR_INVALID, weir_stream_kafka(client, "kafka", &change, &why));
+    change.settings = &two_days;
+    OK(weir_stream_kafka(client, "kafka", &change, &why));
+    OK(weir_stream_describe(client, "kafka", false, 0, &stream, &why));
+    assert_int_equal(weir_stream_partitions(stream), 1);
+    assert_int_equal(stream->retention_hours, 48);
+    weir_stream_free(stream);
+    OK(weir_stream_delete(client, "kafka", true, 0, &why));
+}
+
 CASE(a_description_shows_shards_key_and_archive)
 {
     const struct weir_change encrypt = {.type = WEIR_CHANGE_ENCRYPT, .text = "alias/aws/kinesis"};

@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "client/admin/admin.h"
+#include "client/admin/stream_details.h"
 #include "lib/flow/flow.h"
 
 enum { STREAM_REPLICAS = 3, ANSWER_MS = 5000, CATCH_UP_MS = 500, WARNINGS_MAX = 64 };
@@ -97,6 +98,8 @@ static void judge_brokers(struct verdict *v, const struct weir_cluster *cluster)
     }
 }
 
+static void said(void *to, enum upgrade_word word, const char *text);
+
 /* Describes the streams again after a pause. One that was deleted meanwhile does not count. */
 static enum weir_status count_still_lagging(struct program *program,
                                             struct weir_stream *const *streams, size_t count,
@@ -126,6 +129,10 @@ static enum weir_status judge_shards(struct program *program, struct verdict *v,
         weir_stream_list_all(program->client, program->timeout_ms, &list, error);
     if (status != WEIR_OK) {
         return status;
+    }
+    if (admin_has_had_topics(list)) {
+        said(v, UPGRADE_CAREFUL,
+             "the cluster has had Kafka topics, so no server can go back to 1.1 or older");
     }
     struct weir_stream **behind = calloc(list->count + 1, sizeof(struct weir_stream *));
     if (behind == NULL) {

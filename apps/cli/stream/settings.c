@@ -151,6 +151,7 @@ void stream_settings_print(const struct weir_stream *stream, struct settings_vie
         (void)printf("archived   no\n");
     }
     (void)printf("mode       %s\n", mode_of(a));
+    stream_kafka_print(stream);
     if (a->warm_mibps != 0) {
         (void)printf("warm       %u MiB/s\n", a->warm_mibps);
     }
@@ -247,6 +248,8 @@ void stream_settings_write(struct json *json, const struct weir_stream *stream,
         json_bool(json, "archive_plaintext", archives_plaintext(a));
     }
     json_string(json, "mode", mode_of(a));
+    json_bool(json, "is_kafka_topic", a->kafka != NULL);
+    stream_kafka_write(json, stream);
     json_number(json, "warm_mibps", a->warm_mibps);
     json_string(json, "record_distribution", a->spread ? "AUTO" : "USER_PARTITION_KEY");
     json_number(json, "max_record_kib", max_record_kib(a));

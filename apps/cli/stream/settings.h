@@ -20,3 +20,7 @@ void stream_settings_print(const struct weir_stream *stream, struct settings_vie
 /* Adds the members that `stream list` does not have. */
 void stream_settings_write(struct json *json, const struct weir_stream *stream,
                            struct settings_view view);
+
+/* kafka.c: the part of both that is about the stream as a Kafka topic. */
+void stream_kafka_print(const struct weir_stream *stream);
+void stream_kafka_write(struct json *json, const struct weir_stream *stream);

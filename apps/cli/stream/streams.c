@@ -248,6 +248,16 @@ static bool is_listed(const struct program *program, const struct weir_stream *s
     return program->all || !stream_is_internal(stream->name);
 }
 
+static bool has_topics(const struct weir_stream_list *list)
+{
+    for (size_t i = 0; i < list->count; i++) {
+        if (admin_is_topic(list, i)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static int print_list(const struct program *program, const struct figures *figures,
                       const struct weir_stream_list *list)
 {
@@ -263,6 +273,7 @@ static int print_list(const struct program *program, const struct figures *figur
             json_object_begin(&json, NULL);
             stream_fields(&json, &list->streams[i]);
             json_number(&json, "open_shard_count", admin_open_shards(list, i));
+            json_bool(&json, "is_kafka_topic", admin_is_topic(list, i));
             struct stream_size size = size_of(figures, list->streams[i].name);
             size_fields(&json, &size);
             json_object_end(&json);
@@ -271,10 +282,12 @@ static int print_list(const struct program *program, const struct figures *figur
         json_object_end(&json);
         return program_print_json(program, &json);
     }
-    static const char *const headings[] = {"STREAM",  "STATE", ">SHARDS",  ">RETENTION",
-                                           "CREATED", ">SIZE", ">RECORDS", "LAST WRITE"};
+    static const char *const headings[] = {"STREAM",     "STATE",      ">SHARDS",
+                                           ">RETENTION", "CREATED",    ">SIZE",
+                                           ">RECORDS",   "LAST WRITE", "KAFKA"};
+    bool shows_kafka = has_topics(list);
     struct table table;
-    table_init(&table, headings, 8);
+    table_init(&table, headings, shows_kafka ? 9 : 8);
     for (size_t i = 0; i < list->count; i++) {
         const struct weir_stream *stream = &list->streams[i];
         if (!is_listed(program, stream)) {
@@ -290,6 +303,9 @@ static int print_list(const struct program *program, const struct figures *figur
         table_add(&table, TABLE_FAINT, "%s", created);
         struct stream_size size = size_of(figures, stream->name);
         add_size(&table, &size);
+        if (shows_kafka) {
+            table_add(&table, TABLE_PLAIN, "%s", admin_is_topic(list, i) ? "topic" : "-");
+        }
     }
     return program_print_table(program, &table);
 }

@@ -67,6 +67,31 @@ WEIR_NODISCARD enum weir_status weir_stream_change_async(struct weir_client *cli
                                                          const struct weir_change *change,
                                                          weir_done_fn *done, void *context);
 
+struct weir_kafka_setting {
+    const char *name;  /* Kafka's, such as "retention.ms" */
+    const char *value; /* NULL: the default */
+};
+
+struct weir_kafka_change {
+    bool off; /* removes the topic and its groups' offsets, but no record; takes no settings */
+    const struct weir_kafka_setting *settings; /* others stay as they are */
+    size_t setting_count;
+    bool no_wait; /* do not wait until all records that are put from now on are in the topic */
+    uint32_t timeout_ms; /* 0: 30 s */
+};
+
+/* Makes a stream a Kafka topic unless it is one, and changes its settings; or switches it off. Its
+ * shards are fixed while it is a topic. No broker of release 1.1 or older can join afterwards.
+ *
+ * INVALID      a setting is unknown, or Weir cannot honour its value
+ * VALIDATION   the stream is in on-demand mode, or one of Weir's own
+ * UNSUPPORTED  a server has not been upgraded */
+WEIR_NODISCARD enum weir_status weir_stream_kafka(struct weir_client *client, const char *name,
+                                                  const struct weir_kafka_change *change,
+                                                  struct weir_error *error);
+/* For a result of weir_stream_describe(): how many partitions it has. 0: it is no Kafka topic. */
+uint32_t weir_stream_partitions(const struct weir_stream *stream);
+
 #ifdef __cplusplus
 }
 #endif

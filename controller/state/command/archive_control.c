@@ -366,7 +366,7 @@ static void stream_off(struct request *r)
     db_shard_each(r->db, r->stream.id, drop_shard, r->db);
     db_event(r->db, DB_TOPIC_STREAM, r->stream.name,
              "is not archived any more: only the records that brokers hold remain");
-    if (r->stream.retention_hours > COMMAND_RETENTION_HOURS_MAX) {
+    if (r->stream.retention_hours > COMMAND_RETENTION_HOURS_MAX && a->kafka == NULL) {
         r->stream.retention_hours = COMMAND_RETENTION_HOURS_MAX;
         db_stream_put(r->db, &r->stream);
         db_event(r->db, DB_TOPIC_STREAM, r->stream.name, "keeps records for %d days",

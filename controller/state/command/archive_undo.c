@@ -10,6 +10,7 @@
 #include "controller/state/command/archive.h"
 #include "controller/state/command/attributes.h"
 #include "controller/state/command/empty_shard.h"
+#include "controller/state/command/kafka_topic.h"
 #include "controller/state/command/place.h"
 #include "controller/state/command/teams.h"
 #include "lib/archive/wire.h"
@@ -307,6 +308,7 @@ static void revive_stream(struct db *db, const struct archive_plan *plan)
     Weir__StreamAttributes *attributes = deleted->stream->attributes;
     attributes->for_firehose = false; /* its delivery stays deleted */
     attributes->restored_line = 0;
+    kafka_topic_renew_id(db, attributes);
     db_stream_put(db, &plan->stream);
     db_attributes_put(db, plan->stream.id, attributes);
     if (deleted->is_resharding) {

@@ -3,6 +3,7 @@
 #include "base/minmax.h"
 #include "controller/state/command/archive.h"
 #include "controller/state/command/attributes.h"
+#include "controller/state/command/kafka_topic.h"
 #include "controller/state/command/stream_control.h"
 #include "proto/schema/command_version.h"
 
@@ -33,6 +34,13 @@ bool control_note_retention(struct db *db, const struct db_stream *stream,
     return true;
 }
 
+static bool may_keep_long(struct db *db, uint32_t stream)
+{
+    AUTO(attributes_free) Weir__StreamAttributes *attributes = db_attributes_get(db, stream);
+    return (attributes != NULL && attributes->kafka != NULL) ||
+           archive_stream_since_ms(db, stream) != 0;
+}
+
 static bool hours_are_good(struct db *db, const Weir__CmdChangeRetention *in,
                            struct db_result *result)
 {
@@ -41,7 +49,7 @@ static bool hours_are_good(struct db *db, const Weir__CmdChangeRetention *in,
     if (hours >= 1 && hours <= COMMAND_RETENTION_HOURS_MAX) {
         return true;
     }
-    if (!db_stream_find(db, in->name, &stream) || archive_stream_since_ms(db, stream.id) == 0) {
+    if (!db_stream_find(db, in->name, &stream) || !may_keep_long(db, stream.id)) {
         command_refuse(result, STATUS_INVALID, "records are kept for 1 to %d hours%s",
                        COMMAND_RETENTION_HOURS_MAX,
                        hours == 0 ? ""
@@ -67,6 +75,10 @@ void command_change_retention(struct db *db, const Weir__Command *command, struc
         return;
     }
     AUTO(attributes_free) Weir__StreamAttributes *attributes = db_attributes_get(db, stream.id);
+    if (attributes != NULL && in->retention_hours != stream.retention_hours &&
+        kafka_topic_keeps_all(stream.name, attributes, result)) {
+        return;
+    }
     if (attributes != NULL &&
         control_note_retention(db, &stream, attributes, in->retention_hours)) {
         db_attributes_put(db, stream.id, attributes);

@@ -4,6 +4,7 @@
 #include "base/cleanup.h"
 #include "base/results_stream.h"
 #include "base/stream_name.h"
+#include "controller/state/command/kafka_topic.h"
 #include "controller/state/command/place.h"
 #include "controller/state/command/stream_control.h"
 #include "controller/state/command/teams.h"
@@ -37,6 +38,11 @@ void command_answer_change(struct db *db, struct db_result *result, const struct
     memcpy(name, stream->name, sizeof(name));
     shown.n_tags = shown.n_owner_tags = shown.n_consumers = shown.n_data_keys = 0;
     shown.policy = empty_text;
+    Weir__KafkaTopic topic = WEIR__KAFKA_TOPIC__INIT;
+    if (shown.kafka != NULL) {
+        topic.id = shown.kafka->id;
+        shown.kafka = &topic;
+    }
     Weir__StreamInfo info;
     weir__stream_info__init(&info);
     info.id = stream->id;
@@ -108,7 +114,7 @@ static bool account_allows(struct control *c, const Weir__CmdCreateStream *in)
                                                                    : count_creating_but_results,
                             &creating);
     if (creating_limit != UINT32_MAX && creating >= creating_limit) {
-        command_refuse(c->result, STATUS_LIMIT,
+        command_refuse(c->result, in->kafka != NULL ? STATUS_IN_USE : STATUS_LIMIT,
                        "Account %s has %u streams in state CREATING; the limit is %u. "
                        "Retry, or raise it with weirctl cluster limits --creating-streams.",
                        settings_account(s), creating, creating_limit);
@@ -191,8 +197,11 @@ static bool request_is_good(struct db *db, const Weir__CmdCreateStream *in,
     if (in->max_record_kib != 0 && !control_max_record_is_good(result, in->max_record_kib)) {
         return false;
     }
-    if (!in->limited && db_stream_find(db, in->name, &other)) {
-        command_refuse(result, STATUS_EXISTS,
+    if ((!in->limited || in->kafka != NULL) && db_stream_find(db, in->name, &other)) {
+        /* For a topic, IN_USE means that waiting will help. */
+        command_refuse(result,
+                       in->kafka != NULL && other.state == DB_STREAM_DELETING ? STATUS_IN_USE
+                                                                              : STATUS_EXISTS,
                        other.state == DB_STREAM_DELETING ? "stream %s is still being deleted"
                                                          : "there is a stream %s already",
                        in->name);
@@ -212,7 +221,8 @@ void command_create_stream(struct db *db, const Weir__Command *command, struct d
                               .result = result,
                               .settings = db_settings_get(db),
                               .attributes = db_attributes_get(db, 0)}; /* of no stream: empty */
-    if (!make_attributes(&control, in)) {
+    if (!make_attributes(&control, in) ||
+        (in->kafka != NULL && !kafka_topic_prepare(&control, in))) {
         return;
     }
     AUTO(place_release) struct place alive = {0};
@@ -240,6 +250,10 @@ void command_create_stream(struct db *db, const Weir__Command *command, struct d
         .waiting = in->shards,
     };
     memcpy(stream.name, in->name, strlen(in->name) + 1);
+    if (in->kafka != NULL) {
+        stream.retention_hours = control.stream.retention_hours;
+        kafka_topic_begin(&control, stream.id);
+    }
     db_stream_put(db, &stream);
     db_attributes_put(db, stream.id, control.attributes);
     for (uint32_t s = 0; s < in->shards; s++) {

@@ -11,6 +11,7 @@
 #include "controller/state/command/archive.h"
 #include "controller/state/command/attributes.h"
 #include "controller/state/command/escrow.h"
+#include "controller/state/command/kafka_topic.h"
 #include "controller/state/command/reshard.h"
 #include "proto/schema/command_version.h"
 
@@ -292,6 +293,7 @@ void escrow_restore_stream(struct queue_change *c, const Weir__EscrowStream *in)
         restore_retention_size(c->db, &stream, in->info->attributes->retention_mib);
         restore_encryption(c->db, stream.id, in->info->attributes);
         restore_archiving(c->db, &stream, in);
+        kafka_topic_restore(c->db, &stream, in->info->attributes);
         restore_reshard(c, stream, in);
     }
 }
@@ -354,6 +356,7 @@ void escrow_create_stream(struct queue_change *c, const Weir__EscrowStream *in)
     use_stream_id(c->db, stream.id);
     db_stream_put(c->db, &stream);
     db_attributes_put(c->db, stream.id, &attributes);
+    kafka_topic_restore(c->db, &stream, &attributes);
     for (size_t i = 0; i < in->n_shards; i++) {
         escrow_restore_shard(c, in->shards[i]);
     }

@@ -66,6 +66,21 @@ static void tell_policy(struct db *db, const Weir__StreamControl *in)
              in->policy->policy[0] != '\0' ? "set" : "removed");
 }
 
+static void tell_kafka(struct db *db, const char *stream, const Weir__KafkaChange *in)
+{
+    if (in->action != WEIR__KAFKA_CHANGE__ACTION__SETTINGS) {
+        db_event(db, DB_TOPIC_STREAM, stream, "is %s Kafka topic",
+                 in->action == WEIR__KAFKA_CHANGE__ACTION__ON ? "a" : "not a");
+    }
+    for (size_t i = 0; i < in->n_set; i++) {
+        db_event(db, DB_TOPIC_STREAM, stream, "Kafka setting %.60s is %.60s", in->set[i]->name,
+                 in->set[i]->value);
+    }
+    for (size_t i = 0; i < in->n_remove; i++) {
+        db_event(db, DB_TOPIC_STREAM, stream, "Kafka setting %.60s has its default", in->remove[i]);
+    }
+}
+
 static void tell_stream(struct db *db, const Weir__StreamControl *in)
 {
     switch ((unsigned)in->kind_case) {
@@ -109,6 +124,9 @@ static void tell_stream(struct db *db, const Weir__StreamControl *in)
             db_event(db, DB_TOPIC_STREAM, in->name, "keeps %u MiB in each shard",
                      in->retention_size->mib);
         }
+        break;
+    case WEIR__STREAM_CONTROL__KIND_KAFKA:
+        tell_kafka(db, in->name, in->kafka);
         break;
     case WEIR__STREAM_CONTROL__KIND_STREAM_LIMITS:
         tell_limits(db, in->name, in->stream_limits);

@@ -79,8 +79,8 @@ void command_answer(struct db_result *result, const ProtobufCMessage *message);
 /* A StreamReply with the stream's row and the version that this transaction makes. */
 void command_answer_stream(struct db *db, struct db_result *result, const struct db_stream *stream);
 
-/* The same for a change of its attributes. Tags, policies, consumers and keys stay out of the
- * answer, which is kept for a repeated request. `before` and `consumer` may be NULL. */
+/* The same for a change of its attributes. Tags, policies, consumers, keys and all of a topic but its ID
+ * stay out of the answer, which is kept for a repeated request. `before` and `consumer` may be NULL. */
 void command_answer_change(struct db *db, struct db_result *result, const struct db_stream *stream,
                            const Weir__StreamAttributes *attributes,
                            const Weir__StreamAttributes *before, const Weir__Consumer *consumer);

@@ -8,6 +8,7 @@
 #include "base/cleanup.h"
 #include "controller/state/command/archive.h"
 #include "controller/state/command/attributes.h"
+#include "controller/state/command/kafka_topic.h"
 #include "controller/state/command/stream_control.h"
 #include "controller/state/command/teams.h"
 #include "proto/schema/cluster_limits.h"
@@ -42,6 +43,9 @@ static bool find_stream(struct request *r)
         (r->in->stream != 0 && r->in->stream != r->stream.id)) {
         command_refuse(r->result, STATUS_NOT_FOUND, "Stream %s under account %s not found.",
                        r->in->name, account);
+        return false;
+    }
+    if (kafka_topic_fixes_shards(r->stream.name, r->attributes, r->result)) {
         return false;
     }
     if (r->stream.state != DB_STREAM_ACTIVE) {

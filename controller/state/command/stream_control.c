@@ -8,6 +8,7 @@
 #include "base/cleanup.h"
 #include "base/stream_name.h"
 #include "controller/state/command/archive.h"
+#include "controller/state/command/kafka_topic.h"
 #include "controller/state/command/reshard.h"
 #include "controller/state/command/teams.h"
 #include "controller/state/db/indexes.h"
@@ -57,7 +58,7 @@ static bool change_retention(struct control *c)
 {
     const Weir__StreamControl__Retention *in = c->in->retention;
     uint32_t now = c->stream.retention_hours;
-    if (!needs_active(c)) {
+    if (!needs_active(c) || kafka_topic_keeps_all(c->stream.name, c->attributes, c->result)) {
         return false;
     }
     if (in->hours < COMMAND_RETENTION_HOURS || in->hours > COMMAND_RETENTION_HOURS_MAX) {
@@ -88,7 +89,8 @@ static bool change_retention(struct control *c)
 static bool change_retention_size(struct control *c)
 {
     uint32_t mib = c->in->retention_size->mib;
-    if (!needs_active(c)) {
+    if (!needs_active(c) ||
+        (mib != 0 && kafka_topic_keeps_all(c->stream.name, c->attributes, c->result))) {
         return false;
     }
     if (stream_is_internal(c->stream.name)) {
@@ -177,7 +179,8 @@ static bool change_mode(struct control *c)
     const Weir__StreamControl__Mode *in = c->in->mode;
     Weir__StreamAttributes *a = c->attributes;
     bool on_demand = in->mode == WEIR__STREAM_MODE__STREAM_ON_DEMAND;
-    if (!needs_active(c) || (in->has_warm && !control_warm_is_good(c, in->mode, in->warm_mibps))) {
+    if ((on_demand && kafka_topic_fixes_shards(c->stream.name, a, c->result)) || !needs_active(c) ||
+        (in->has_warm && !control_warm_is_good(c, in->mode, in->warm_mibps))) {
         return false;
     }
     if (!on_demand && in->mode != WEIR__STREAM_MODE__STREAM_PROVISIONED) {
@@ -359,6 +362,8 @@ static bool apply(struct control *c)
         return change_third_copy(c);
     case WEIR__STREAM_CONTROL__KIND_DISTRIBUTION:
         return change_distribution(c);
+    case WEIR__STREAM_CONTROL__KIND_KAFKA:
+        return control_kafka(c);
     case WEIR__STREAM_CONTROL__KIND_ACCOUNT:
     case WEIR__STREAM_CONTROL__KIND_LIMITS:
     case WEIR__STREAM_CONTROL__KIND__NOT_SET:

@@ -51,6 +51,8 @@ static const struct since {
     {&weir__cmd_table_writes__descriptor, 720 /* former */, 7},
     {&weir__command__descriptor, WEIR__COMMAND__KIND_KEY_USES, 7},
     {&weir__stream_control__descriptor, WEIR__STREAM_CONTROL__KIND_RETENTION_SIZE, 7},
+    {&weir__stream_control__descriptor, WEIR__STREAM_CONTROL__KIND_KAFKA, 7},
+    {&weir__cmd_create_stream__descriptor, 1340 /* kafka */, 7},
     {&weir__cmd_expire_shards__descriptor, 1080 /* by_size */, 7},
     {&weir__command__descriptor, WEIR__COMMAND__KIND_QUEUE, 4},
     {&weir__cmd_ring__descriptor, 10 /* managed */, 4},

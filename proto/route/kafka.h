@@ -1,0 +1,25 @@
+/* Streams that are Kafka topics, and their partitions. Thread and lifetimes as in route.h. */
+#pragma once
+
+#include "base/bytes.h"
+#include "proto/route/route.h"
+
+enum { ROUTE_TOPIC_ID_BYTES = 16 };
+
+/* NULL: the stream is NULL, not switched on, or being deleted. */
+const Weir__KafkaTopic *route_topic(const struct route_stream *stream);
+
+/* NULL: there is no such topic. */
+const struct route_stream *route_topic_by_name(const struct route *route, struct bytes name);
+const struct route_stream *route_topic_by_id(const struct route *route,
+                                             const uint8_t id[ROUTE_TOPIC_ID_BYTES]);
+
+/* 0: it is no topic. */
+uint32_t route_partition_count(const struct route_stream *stream);
+/* NULL: there is no such partition. */
+const struct route_shard *route_partition(const struct route_stream *stream, int32_t partition);
+/* -1: the shard is no partition, for example because it was closed before the switch. */
+int32_t route_partition_of(const struct route_stream *stream, uint64_t shard);
+
+/* The shard's batches of earlier epochs are not in the topic. 0: it is no partition. */
+uint32_t route_topic_first_epoch(const struct route_stream *stream, uint64_t shard);
