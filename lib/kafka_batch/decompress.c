@@ -134,7 +134,7 @@ enum status kafka_decompress(struct kafka_coder *coder, struct bytes batch, stru
     if (coder->plain.size > KEPT_BYTES) {
         buf_release(&coder->plain);
     }
-    if (compression == KAFKA_NONE) {
+    if (compression == KAFKA_UNCOMPRESSED) {
         *out = in;
         return STATUS_OK;
     }

@@ -29,7 +29,7 @@ enum {
     KAFKA_RECORD_OVERHEAD_MAX = 32, /* of kafka_builder_add(), beside key and value */
 };
 
-enum kafka_compression { KAFKA_NONE, KAFKA_GZIP, KAFKA_SNAPPY, KAFKA_LZ4, KAFKA_ZSTD };
+enum kafka_compression { KAFKA_UNCOMPRESSED, KAFKA_GZIP, KAFKA_SNAPPY, KAFKA_LZ4, KAFKA_ZSTD };
 
 /* What is worth keeping between calls. Zeroed it is ready. */
 struct kafka_coder {
