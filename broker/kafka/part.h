@@ -42,6 +42,10 @@ struct kafka_part {
     /* Before each handler of any part. False: it has called kafka_disconnect(), and the request is
      * dropped. */
     bool (*may_serve)(struct kafka_request *r);
+    /* Before a request calls the controllers, and before its response. False: its handler is at
+     * fault, so the call fails, or the connection is closed. Only the part ACCESS has these. */
+    bool (*may_call)(const struct kafka_request *r);
+    bool (*may_respond)(const struct kafka_request *r);
     /* The connection is closed, and its last request has been freed. */
     void (*free_connection)(struct kafka_connection *c);
 };
@@ -75,6 +79,11 @@ struct kafka_request {
     union kafka_out out; /* with its defaults; the handler fills it in */
     struct arena arena;  /* freed with the request; limited to ARENA_REQUEST_LIMIT */
     uint64_t came_ms;    /* on kafka_now_ms() */
+    struct {             /* of access/authorize.h */
+        bool is_decided, is_allowed; /* anything of it */
+        uint32_t refusals;
+        const char *refusal;
+    } access;
 
     /* The handler's; all zero at first. */
     void *state;

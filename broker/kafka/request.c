@@ -161,6 +161,9 @@ void kafka_respond(struct kafka_request *r)
     struct exchange *x = exchange_of(r);
     struct client *c = client_of(r->connection);
     bool is_next = c->order.next == &x->turn;
+    if (!r->kafka->options.parts[KAFKA_PART_ACCESS]->may_respond(r)) {
+        kafka_client_abort(c, "a request was not authorized");
+    }
     if (c->phase != CLIENT_FINISHED &&
         (r->arena.failed ||
          kafka_encode(&r->header, &r->out, is_next, &x->response) != STATUS_OK)) {
@@ -252,9 +255,11 @@ void kafka_ask_controller(struct kafka_request *r, enum rpc_method method,
                           kafka_result *done, void *context)
 {
     struct controller_question *q = arena_take(&r->arena, sizeof(*q));
+    bool may_call = r->kafka->options.parts[KAFKA_PART_ACCESS]->may_call(r);
     kafka_hold(r);
-    if (q == NULL || r->arena.failed) { /* parts of the message may be missing */
-        done(r, context, STATUS_NO_MEMORY, status_text(STATUS_NO_MEMORY), NULL);
+    if (q == NULL || r->arena.failed || !may_call) { /* parts of the message may be missing */
+        enum status status = may_call ? STATUS_NO_MEMORY : STATUS_INTERNAL;
+        done(r, context, status, status_text(status), NULL);
         kafka_release(r);
         return;
     }

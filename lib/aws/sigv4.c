@@ -9,10 +9,6 @@
 #include "base/sha256.h"
 #include "lib/aws/sigv4_private.h"
 
-#define MISMATCH                                                                                 \
-    "The request signature we calculated does not match the signature you provided. Check your " \
-    "AWS Secret Access Key and signing method. Consult the service documentation for details."
-
 /* ---- limits and what must be there ---- */
 
 static enum status refuse(struct api_error *error, struct arena *arena, const char *why)
@@ -445,7 +441,7 @@ static enum status check_signature(const struct sigv4_request *request,
         return no_key(found, arena, error);
     }
     if (!same) {
-        return refuse(error, arena, MISMATCH);
+        return refuse(error, arena, SIGV4_MISMATCH);
     }
     *out = result;
     return STATUS_OK;

@@ -83,6 +83,7 @@ struct sigv4_presigned {
     struct sigv4_result caller; /* its token is in the arena */
     uint64_t expires_ms;        /* of the URL; 0 with `is_dev` */
     struct bytes claimed_key;   /* also after an error; any text, or empty */
+    bool is_mismatch;           /* the error is that the key is unknown, or the signature wrong */
 };
 
 /* The same for a URL that is a credential, and is never requested: a presigned

@@ -136,9 +136,13 @@ static enum status verify(const struct sigv4_request *request, const struct form
         out->expires_ms = when.unix_ms + (uint64_t)seconds * 1000;
         status = check_life(&when, out->expires_ms, rules, arena, error);
     }
-    return status == STATUS_OK
-               ? sigv4_check_parts(request, &parts, &when, rules, arena, &out->caller, error)
-               : status;
+    if (status == STATUS_OK) {
+        status = sigv4_check_parts(request, &parts, &when, rules, arena, &out->caller, error);
+    }
+    out->is_mismatch =
+        status == STATUS_INVALID && (error->exception == EXCEPTION_UNRECOGNIZED_CLIENT ||
+                                     bytes_equal(error->text, bytes_of_string(SIGV4_MISMATCH)));
+    return status;
 }
 
 enum status sigv4_verify_presigned(struct bytes text, const char *action,

@@ -3,6 +3,10 @@
 
 #include "lib/aws/sigv4.h"
 
+#define SIGV4_MISMATCH                                                                           \
+    "The request signature we calculated does not match the signature you provided. Check your " \
+    "AWS Secret Access Key and signing method. Consult the service documentation for details."
+
 enum {
     SIGV4_HEADERS_MAX = 64,
     SIGV4_HEADER_BLOCK_MAX = 16 * 1024,

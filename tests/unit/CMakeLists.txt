@@ -51,6 +51,7 @@ weir_test_needs(broker/queue/leader LINK broker_queue_leader broker_stream_api S
 weir_test_needs(broker/queue/relay LINK base)
 weir_test_needs(broker/gateway/kinesis SOURCES ${broker_world} unit/broker/gateway/fake_server.c)
 weir_test_needs(broker/gateway LINK broker_gateway_services SOURCES unit/broker/stream/api/fake_net.c)
+weir_test_needs(broker/kafka/access/sasl ALONE LINK broker_kafka_sasl)
 weir_test_needs(broker/server/health
     WRAP net_now_ms net_tls_end_s peers_figures peers_set_figures peers_take_stall_us store_status)
 weir_test_needs(broker/server/judge ALONE LINK access broker_queue_catalog proto_net proto_route SOURCES broker/server/judge.c)

@@ -224,3 +224,36 @@ TEST(a_malformed_answer_changes_nothing)
     assert_false(keys_are_due(keys, 3, today_ms));
     keys_free(keys);
 }
+
+TEST(a_verifier_stays_for_as_long_as_its_key)
+{
+    struct keys *keys = keys_new();
+    char *ids[] = {key_a, key_b}, principal[SIGV4_PRINCIPAL_BYTES];
+    const char *lacking[1];
+    struct scram_verifier given = {{1}, {2}}, found;
+    Weir__Verifiers__Verifier item = WEIR__VERIFIERS__VERIFIER__INIT, *items[] = {&item};
+    Weir__Verifiers reply = WEIR__VERIFIERS__INIT;
+    item.id = key_a;
+    item.stored_key = (ProtobufCBinaryData){SCRAM_KEY_BYTES, given.stored_key};
+    item.server_key = (ProtobufCBinaryData){SCRAM_KEY_BYTES, given.server_key};
+    reply.verifiers = items;
+    reply.n_verifiers = 1;
+    assert_int_equal(keys_verifier(keys, key_c, &found, principal), SIGV4_KEY_UNAVAILABLE);
+    assert_int_equal(keys_take(keys, &answer(3, today_ms, 2, ids)->reply), STATUS_OK);
+    assert_int_equal(keys_verifier(keys, key_c, &found, principal), SIGV4_KEY_UNKNOWN);
+    assert_int_equal(keys_verifier(keys, key_a, &found, principal), SIGV4_KEY_UNAVAILABLE);
+    assert_int_equal(keys_without_verifier(keys, lacking, 1), 2);
+
+    keys_take_verifiers(keys, &reply);
+    assert_int_equal(keys_take(keys, &answer(4, today_ms, 2, ids)->reply), STATUS_OK);
+    assert_int_equal(keys_verifier(keys, key_a, &found, principal), SIGV4_KEY_FOUND);
+    assert_memory_equal(&found, &given, sizeof(given));
+    assert_string_equal(principal, "joe");
+    assert_int_equal(keys_without_verifier(keys, lacking, 1), 1);
+    assert_string_equal(lacking[0], key_b);
+
+    assert_int_equal(keys_take(keys, &answer(5, today_ms, 1, ids + 1)->reply), STATUS_OK);
+    keys_take_verifiers(keys, &reply); /* a late answer */
+    assert_int_equal(keys_verifier(keys, key_a, &found, principal), SIGV4_KEY_UNKNOWN);
+    keys_free(keys);
+}

@@ -1,0 +1,179 @@
+#include "base/check.h"
+#include "base/minmax.h"
+#include "broker/kafka/access/private.h"
+#include "proto/route/kafka.h"
+
+enum {
+    NAME_BYTES = 512,        /* more than any valid name has */
+    REFUSALS_TOLD_MAX = 100, /* in one response */
+};
+
+/* ---- callers and resources ---- */
+
+static const Weir__StreamAttributes *find_stream(const void *route, uint32_t id)
+{
+    const struct route_stream *stream = route_stream(route, id);
+    return stream == NULL ? NULL : stream->attributes;
+}
+
+static struct access_caller access_caller_of(struct kafka_request *r)
+{
+    const struct identity *identity = &caller_of(r->connection)->identity;
+    struct access_caller caller = {.rights = r->kafka->broker->rights,
+                                   .by = caller_origin(r),
+                                   .find_stream = find_stream,
+                                   .metadata = r->kafka->broker->route};
+    CHECK(identity->who.name != NULL);
+    caller.by.caller = identity->who;
+    caller.by.access_key =
+        identity->signer.access_key[0] != '\0' ? identity->signer.access_key : NULL;
+    caller.by.token = identity->signer.token;
+    r->access.is_decided = true;
+    return caller;
+}
+
+/* A zero byte must not shorten a name to another, which may be allowed. */
+static const char *text_of(struct bytes name, char out[NAME_BYTES])
+{
+    size_t size = min_u64(name.size, NAME_BYTES - 1);
+    for (size_t i = 0; i < size; i++) {
+        out[i] = (char)(name.data[i] != 0 ? name.data[i] : '?');
+    }
+    out[size] = '\0';
+    return out;
+}
+
+/* A stream that is no topic has its tags and policy all the same. */
+static struct access_resource stream_named(const struct kafka_request *r, struct bytes name,
+                                           char text[NAME_BYTES])
+{
+    const struct route_stream *stream =
+        route_stream_by_name(r->kafka->broker->route, text_of(name, text));
+    return access_stream(text, stream == NULL ? NULL : stream->attributes);
+}
+
+static struct access_resource group_named(struct bytes name, char text[NAME_BYTES])
+{
+    return (struct access_resource){.kind = ARN_GROUP, .name = text_of(name, text)};
+}
+
+/* ---- decisions ---- */
+
+static enum kafka_error error_of(struct kafka_request *r, enum access_verdict verdict,
+                                 enum arn_kind kind, const char *why)
+{
+    if (verdict == ACCESS_ALLOWED) {
+        r->access.is_allowed = true;
+        return KAFKA_NONE;
+    }
+    r->access.refusal = r->access.refusals++ < REFUSALS_TOLD_MAX
+                            ? (const char *)arena_copy(&r->arena, bytes_of_string(why)).data
+                            : "The caller is not authorized.";
+    return verdict == ACCESS_UNAVAILABLE ? KAFKA_NOT_LEADER_OR_FOLLOWER
+           : kind == ARN_GROUP           ? KAFKA_GROUP_AUTHORIZATION_FAILED
+                                         : KAFKA_TOPIC_AUTHORIZATION_FAILED;
+}
+
+static enum kafka_error decide(struct kafka_request *r, enum access_rule rule,
+                               struct access_resource resource)
+{
+    char why[RIGHTS_TEXT_BYTES];
+    const struct change change = {r, resource.name};
+    struct access_caller caller = access_caller_of(r);
+    caller.by.write_parameters = change_write_parameters;
+    caller.by.input = &change;
+    return error_of(r, access_decide(&caller, rule, ACCESS_OWN, &resource, why), resource.kind,
+                    why);
+}
+
+static bool probe(struct kafka_request *r, enum access_rule rule, struct access_resource resource)
+{
+    const struct access_caller caller = access_caller_of(r);
+    return access_probe(&caller, rule, &resource);
+}
+
+enum kafka_error kafka_authorize_topic(struct kafka_request *r, enum access_rule rule,
+                                       struct bytes name, const struct route_stream **out)
+{
+    const struct route_stream *stream = route_topic_by_name(r->kafka->broker->route, name);
+    enum kafka_error error = stream != NULL ? kafka_authorize_stream(r, rule, stream)
+                                            : kafka_authorize_name(r, rule, name);
+    *out = error == KAFKA_NONE ? stream : NULL;
+    return error == KAFKA_NONE && stream == NULL ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION : error;
+}
+
+enum kafka_error kafka_authorize_stream(struct kafka_request *r, enum access_rule rule,
+                                        const struct route_stream *stream)
+{
+    return decide(r, rule, access_stream(stream->name, stream->attributes));
+}
+
+enum kafka_error kafka_authorize_name(struct kafka_request *r, enum access_rule rule,
+                                      struct bytes name)
+{
+    char text[NAME_BYTES];
+    return decide(r, rule, stream_named(r, name, text));
+}
+
+enum kafka_error kafka_authorize_group(struct kafka_request *r, enum access_rule rule,
+                                       struct bytes group)
+{
+    char text[NAME_BYTES];
+    return decide(r, rule, group_named(group, text));
+}
+
+enum kafka_error kafka_authorize_again(struct kafka_request *r, enum access_rule rule,
+                                       const struct route_stream *stream)
+{
+    enum standing standing = caller_standing(r->connection);
+    if (standing == STANDING_REVOKED) {
+        return error_of(r, ACCESS_DENIED, ARN_STREAM, "The access key was disabled or deleted.");
+    }
+    if (standing != STANDING_GOOD) {
+        return KAFKA_NOT_LEADER_OR_FOLLOWER;
+    }
+    /* Only a refusal belongs in the audit log again. */
+    return kafka_probe_stream(r, rule, stream) ? KAFKA_NONE
+                                               : kafka_authorize_stream(r, rule, stream);
+}
+
+enum kafka_error kafka_authorize_batches(struct kafka_request *r, const struct route_stream *stream,
+                                         struct access_batches batches)
+{
+    if (stream->attributes->n_former_keys == 0) {
+        return KAFKA_NONE;
+    }
+    char why[RIGHTS_TEXT_BYTES];
+    const struct access_caller caller = access_caller_of(r);
+    const struct access_resource resource = access_stream(stream->name, stream->attributes);
+    return error_of(r, access_decide_batches(&caller, &resource, batches, why), ARN_STREAM, why);
+}
+
+/* ---- lists ---- */
+
+bool kafka_shows_stream(struct kafka_request *r, const struct route_stream *stream)
+{
+    const struct access_caller caller = access_caller_of(r);
+    return access_shows_stream(&caller, stream->name, stream->attributes);
+}
+
+bool kafka_shows_name(struct kafka_request *r, struct bytes name)
+{
+    char text[NAME_BYTES];
+    const struct access_caller caller = access_caller_of(r);
+    const struct access_resource stream = stream_named(r, name, text);
+    return access_shows_stream(&caller, stream.name, stream.stream) ||
+           decide(r, ACCESS_kinesis_DescribeStreamSummary, stream) == KAFKA_NONE;
+}
+
+bool kafka_probe_stream(struct kafka_request *r, enum access_rule rule,
+                        const struct route_stream *stream)
+{
+    return probe(r, rule, access_stream(stream->name, stream->attributes));
+}
+
+bool kafka_probe_group(struct kafka_request *r, enum access_rule rule, struct bytes group)
+{
+    char text[NAME_BYTES];
+    return probe(r, rule, group_named(group, text));
+}

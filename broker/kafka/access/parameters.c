@@ -1,0 +1,76 @@
+/* One request can change many topics, and each line of the audit log has the part about its own. */
+#include "lib/iam/rights/parameters.h"
+
+#include "base/cleanup.h"
+#include "broker/kafka/access/private.h"
+
+enum { CONFIGS_MAX = 64 }; /* more than there are */
+
+/* Handlers decide in the order of the request, so a search that begins where the last one ended is
+ * short. Returns the index of its `step`th try. */
+static uint32_t next_try(const struct change *change, uint32_t step, uint32_t count)
+{
+    struct caller *caller = caller_of(change->request->connection);
+    caller->named_at = (caller->named_at + (step > 0)) % count;
+    return caller->named_at;
+}
+
+static void add_creation(const struct change *change, struct arena *arena, struct value *to)
+{
+    const struct kafka_create_topics_request *in = &change->request->in.create_topics;
+    value_add_bool(arena, to, "validateOnly", in->validate_only);
+    for (uint32_t step = 0; step < in->topics.count; step++) {
+        const struct kafka_new_topic *topic =
+            &in->topics.at[next_try(change, step, in->topics.count)];
+        if (strncmp(topic->name, change->name, STREAM_NAME_MAX + 1) == 0) {
+            value_add_int(arena, to, "numPartitions", topic->num_partitions);
+            struct value *configs = value_add_map(arena, to, "configs");
+            for (uint32_t i = 0; i < topic->configs.count && i < CONFIGS_MAX; i++) {
+                value_add_text(arena, configs, topic->configs.at[i].name,
+                               topic->configs.at[i].value);
+            }
+            return;
+        }
+    }
+}
+
+static void add_alteration(const struct change *change, struct arena *arena, struct value *to)
+{
+    static const char *const operations[] = {"set", "delete", "append", "subtract"};
+    enum { OPERATIONS = sizeof(operations) / sizeof(*operations) };
+    const struct kafka_incremental_alter_configs_request *in =
+        &change->request->in.incremental_alter_configs;
+    value_add_bool(arena, to, "validateOnly", in->validate_only);
+    for (uint32_t step = 0; step < in->resources.count; step++) {
+        const struct kafka_alter_resource *resource =
+            &in->resources.at[next_try(change, step, in->resources.count)];
+        if (strncmp(resource->resource_name, change->name, STREAM_NAME_MAX + 1) == 0) {
+            struct value *maps[OPERATIONS] = {0};
+            for (uint32_t i = 0; i < resource->configs.count && i < CONFIGS_MAX; i++) {
+                const struct kafka_altered_config *config = &resource->configs.at[i];
+                uint8_t k = (uint8_t)config->config_operation;
+                if (k < OPERATIONS) {
+                    maps[k] = maps[k] != NULL ? maps[k] : value_add_map(arena, to, operations[k]);
+                    value_add_text(arena, maps[k], config->name,
+                                   config->value != NULL ? config->value : "");
+                }
+            }
+            return;
+        }
+    }
+}
+
+void change_write_parameters(const void *input, struct json *out)
+{
+    const struct change *change = input;
+    enum kafka_api api = change->request->header.api;
+    AUTO(arena_release) struct arena arena = {0};
+    struct value *all = value_new(&arena, VALUE_STRUCT);
+    value_add_text(&arena, all, "kafkaRequest", kafka_apis[api].name);
+    if (api == KAFKA_API_CREATE_TOPICS) {
+        add_creation(change, &arena, all);
+    } else if (api == KAFKA_API_INCREMENTAL_ALTER_CONFIGS) {
+        add_alteration(change, &arena, all);
+    }
+    parameters_write_value(all, out);
+}

@@ -1,0 +1,60 @@
+/* What the files of this folder share. */
+#pragma once
+
+#include "broker/kafka/access/authorize.h"
+#include "broker/kafka/access/sasl.h"
+
+enum { AGENT_BYTES = 128 };
+
+/* Who has logged in. */
+struct identity {
+    struct sigv4_result signer; /* `is_foreign`: the user of `weir dev`, without a key */
+    struct rights_caller who;   /* its name is NULL before the first login */
+    uint64_t until_ms;          /* the session's end, on kafka_now_ms(); or UINT64_MAX */
+    struct arena arena;
+};
+
+enum login_phase {
+    LOGIN_NONE,
+    LOGIN_SCRAM_FIRST, /* these three name the message that is awaited */
+    LOGIN_SCRAM_FINAL,
+    LOGIN_TOKEN,
+    LOGIN_DONE,
+};
+
+/* A connection's state. */
+struct caller {
+    struct identity identity;
+    enum login_phase phase;
+    struct scram_exchange exchange;
+    struct arena exchange_arena;
+    uint64_t keys_version, checked_ms; /* when its key was last found enabled */
+    uint32_t named_at;                 /* parameters.c: where the last search ended */
+    char agent[AGENT_BYTES];           /* from its first client ID */
+};
+
+static inline struct caller *caller_of(const struct kafka_connection *c)
+{
+    return c->state[KAFKA_PART_ACCESS];
+}
+
+/* caller.c */
+enum standing { STANDING_GOOD, STANDING_IN_DOUBT, STANDING_EXPIRED, STANDING_REVOKED };
+enum standing caller_standing(const struct kafka_connection *c);
+/* From where and when a request came, but not from whom. */
+struct rights_request caller_origin(const struct kafka_request *r);
+
+/* login.c */
+void login_handshake(struct kafka_request *r);
+void login_authenticate(struct kafka_request *r);
+
+/* guard.c */
+bool guard_may_respond(const struct kafka_request *r);
+bool guard_may_call(const struct kafka_request *r);
+
+/* parameters.c: what a request asks to change of one stream, for the audit log. */
+struct change {
+    const struct kafka_request *request;
+    const char *name;
+};
+void change_write_parameters(const void *change, struct json *out);
