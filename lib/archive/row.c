@@ -262,8 +262,6 @@ static bool begin(struct archive_row *row, const struct archive_change *change,
     row->first.offset = row->tip.end = change->tip.end;
     row->tip.epoch = change->tip.epoch;
     row->tip.crc = change->tip.crc;
-    row->first.ordinal = row->tip.ordinal_end = change->tip.ordinal_end;
-    row->tip.created_max_ms = change->tip.created_max_ms;
     return true;
 }
 
@@ -356,8 +354,6 @@ static bool jump(struct archive_row *row, const struct archive_change *change)
     row->tip.end = change->tip.end;
     row->tip.epoch = change->tip.epoch;
     row->tip.crc = change->tip.crc;
-    row->tip.ordinal_end = max_u64(row->tip.ordinal_end, change->tip.ordinal_end);
-    row->tip.created_max_ms = max_u64(row->tip.created_max_ms, change->tip.created_max_ms);
     return true;
 }
 

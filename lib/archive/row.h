@@ -46,7 +46,7 @@ struct archive_tip {
     uint64_t last_ms;                     /* its append time; 0: nothing is archived */
     uint64_t bytes, pieces;               /* since the chain began; bytes of batches only */
     bool is_sealed;                       /* that batch is the SEAL */
-    uint64_t ordinal_end, created_max_ms; /* of that batch; 0 unless it has format 2 */
+    uint64_t ordinal_end, created_max_ms; /* of the last archived batch (proto/wire/batch.h) */
 };
 
 /* Where it begins for readers: at a piece or the tip, unless an operator has moved it. */

@@ -39,7 +39,8 @@ static void read_object(struct bytes in)
     for (size_t place = 0; archive_batch_find(in, &place, &h); place += batch_bytes(&h)) {
         CHECK(place + batch_bytes(&h) <= in.size);
     }
-    if (archive_index_find(in, &piece, 5000, 0, &stretch) == STATUS_OK) {
+    if (archive_index_find(in, &piece, &(struct archive_goal){.offset = 5000}, &stretch) ==
+        STATUS_OK) {
         CHECK(stretch.place < piece.batch_bytes);
     }
 }

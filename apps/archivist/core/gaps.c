@@ -35,7 +35,8 @@ static enum status see_stretch(struct gap_search *s, uint64_t offset, struct see
                                struct buf *gaps)
 {
     *out = (struct seen_stretch){0};
-    enum status status = archive_index_find(buf_bytes(&s->index), s->piece, offset, 0, &out->at);
+    enum status status = archive_index_find(buf_bytes(&s->index), s->piece,
+                                            &(struct archive_goal){.offset = offset}, &out->at);
     if (status == STATUS_OK) {
         uint64_t size = min_u64(ARCHIVE_STRETCH_BYTES + BATCH_HEADER_BYTES,
                                 s->piece->batch_bytes - out->at.place);
@@ -121,7 +122,7 @@ enum status archive_list_gaps(struct archive_job *job, uint64_t *offset, struct 
     AUTO(tree_free) struct tree *tree = NULL;
     AUTO(gap_search_release) struct gap_search s = {.job = job, .from = *offset};
     enum status status = tree_open(job, &row->head, true, &tree);
-    status = status == STATUS_OK ? tree_find(tree, *offset, 0, &s.piece) : status;
+    status = status == STATUS_OK ? tree_find(tree, *offset, &s.piece) : status;
     if (status == STATUS_MORE) { /* a hole reaches the tip */
         *offset = row->tip.end;
         return STATUS_OK;

@@ -95,9 +95,11 @@ struct tree {
 NODISCARD enum status tree_open(struct archive_job *job, const struct archive_object *head,
                                 bool is_cached, struct tree **out);
 void tree_free(struct tree **tree);
-/* The first piece that ends above `offset` and has a batch from `time_ms` or later; valid until the
- * next search. MORE: there is none. */
-NODISCARD enum status tree_find(struct tree *tree, uint64_t offset, uint64_t time_ms,
+/* The first piece that meets the goal; valid until the next search. MORE: there is none. */
+NODISCARD enum status tree_seek(struct tree *tree, const struct archive_goal *goal,
+                                const struct archive_entry **out);
+/* The same for the first one that ends above `offset`. */
+NODISCARD enum status tree_find(struct tree *tree, uint64_t offset,
                                 const struct archive_entry **out);
 /* Adds a piece that is in the store, and uploads the pages that become full. */
 NODISCARD enum status tree_add(struct tree *tree, const struct archive_entry *piece);

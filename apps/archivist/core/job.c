@@ -185,6 +185,8 @@ void chain_add(struct chain *chain, const struct batch_header *h)
     tip->crc = h->header_crc;
     tip->generation = h->generation;
     tip->last_ms = max_u64(tip->last_ms, h->append_ms);
+    tip->ordinal_end = max_u64(tip->ordinal_end, h->ordinal_end);
+    tip->created_max_ms = max_u64(tip->created_max_ms, h->created_max_ms);
     tip->bytes += batch_bytes(h);
     tip->is_sealed = h->control_type == BATCH_SEAL;
     if (batch_is_recovery(h)) {
@@ -221,7 +223,8 @@ enum status chain_take(struct chain *chain, uint64_t shard, size_t from, uint64_
             status = STATUS_STALE;
             break;
         }
-        chain->is_full = is_new && kept + size > archive_piece_room();
+        chain->is_full = is_new && kept + size > archive_piece_room(h.ordinal_end != 0 ||
+                                                                    chain->tip.ordinal_end != 0);
         if (is_new && !chain->is_full) {
             if (kept != at) {
                 memmove(all->data + kept, all->data + at, size);
@@ -240,7 +243,8 @@ enum status chain_fetch(struct archive_job *job, struct chain *chain, uint64_t e
     const struct archive_io *io = job->io;
     while (!chain->is_full && chain->tip.end < end) {
         size_t from = chain->batches.size;
-        uint32_t size = (uint32_t)min_u64(ARCHIVE_FETCH_BYTES, archive_piece_room() - from + 1);
+        uint32_t size =
+            (uint32_t)min_u64(ARCHIVE_FETCH_BYTES, archive_piece_room(false) - from + 1);
         enum status status = io->fetch(io->context, job->row.shard, ARCHIVE_LEADER, chain->tip.end,
                                        size, &chain->batches, &job->error);
         if (status != STATUS_OK || chain->batches.size == from) {

@@ -156,10 +156,10 @@ NODISCARD enum status archive_sweep_cluster(struct archive_job *job);
 /* ---- reading: no tenure ---- */
 
 struct archive_reading {
-    uint64_t offset,
-        time_ms;        /* in: the first batch that ends above one, and is as recent as the other */
-    uint32_t max_bytes; /* in; 0: only seek */
-    uint64_t next;      /* after the batches; of a seek where that batch begins */
+    uint64_t offset, time_ms, ordinal_end, created_max_ms; /* in: as in struct archive_goal, ... */
+    uint32_t epoch;                                        /* ... and so is this */
+    uint32_t max_bytes;                                    /* in; 0: only seek */
+    uint64_t next;           /* after the batches; of a seek where that batch begins */
     uint64_t behind_bytes;   /* from there to the tip */
     uint64_t control_before; /* of a seek: as in ArchiveReadReply */
     bool follows_record;

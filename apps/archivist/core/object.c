@@ -11,7 +11,9 @@ enum {
     MAGIC_PACK = 0x4b504157,  /* "WAPK" */
     FORMAT_PLAIN = 1,
     FORMAT_WITH_HOLES = 2, /* workers of format 1 would sweep the pieces that belong there */
+    FORMAT_WITH_ORDINALS = 3,
     INDEX_ENTRY_BYTES = 20,
+    ORDINALS_BYTES = 20,
     PRODUCER_ID_AT = 56, /* in a batch header */
     PRODUCER_MS_AT = 48,
     PAYLOAD_CRC_AT = 8,
@@ -51,6 +53,16 @@ static void write_u64(struct writer *w, uint64_t value)
 {
     write_u32(w, (uint32_t)value);
     write_u32(w, (uint32_t)(value >> 32));
+}
+
+static void write_ordinals(struct writer *w, uint64_t ordinal_end, uint64_t created_max_ms,
+                           uint32_t epoch)
+{
+    if (w->format == FORMAT_WITH_ORDINALS) {
+        write_u64(w, ordinal_end);
+        write_u64(w, created_max_ms);
+        write_u32(w, epoch);
+    }
 }
 
 static enum status write_trailer(struct writer *w, uint32_t magic)
@@ -105,10 +117,12 @@ static void write_entries(struct writer *w, const struct archive_node *node)
         write_u64(w, e->bytes_before);
         write_u64(w, e->pieces_before);
         write_u64(w, e->batch_bytes);
+        write_ordinals(w, e->ordinal_end, e->created_max_ms, e->epoch);
     }
 }
 
-static void read_entries(struct reader *in, uint32_t count, struct archive_node *out)
+static void read_entries(struct reader *in, uint32_t format, uint32_t count,
+                         struct archive_node *out)
 {
     in->failed = in->failed || count > ARCHIVE_NODE_ENTRIES;
     for (out->count = 0; out->count < count && !in->failed; out->count++) {
@@ -127,6 +141,9 @@ static void read_entries(struct reader *in, uint32_t count, struct archive_node 
         e->bytes_before = reader_u64(in);
         e->pieces_before = reader_u64(in);
         e->batch_bytes = reader_u64(in);
+        e->ordinal_end = format == FORMAT_WITH_ORDINALS ? reader_u64(in) : 0;
+        e->created_max_ms = format == FORMAT_WITH_ORDINALS ? reader_u64(in) : 0;
+        e->epoch = format == FORMAT_WITH_ORDINALS ? reader_u32(in) : 0;
         in->failed = in->failed || e->object.begin >= e->object.end ||
                      e->object.bytes > ARCHIVE_OBJECT_BYTES || e->batch_bytes >= e->object.bytes;
     }
@@ -136,6 +153,8 @@ enum status archive_page_encode(const struct archive_node *page, struct buf *out
 {
     CHECK(page->count == ARCHIVE_NODE_ENTRIES);
     struct writer w = writer_of(out);
+    w.format =
+        page->entries[page->count - 1].ordinal_end != 0 ? FORMAT_WITH_ORDINALS : FORMAT_PLAIN;
     write_entries(&w, page);
     return write_trailer(&w, MAGIC_PAGE);
 }
@@ -147,14 +166,16 @@ enum status archive_page_decode(struct bytes in, struct archive_node *out)
     if (status != STATUS_OK) {
         return status;
     }
-    read_entries(&reader, ARCHIVE_NODE_ENTRIES, out);
+    read_entries(&reader, format_of(in), ARCHIVE_NODE_ENTRIES, out);
     return close_reader(&reader);
 }
 
 enum status archive_head_encode(const struct archive_head *head, struct buf *out)
 {
     struct writer w = writer_of(out);
-    w.format = head->has_holes ? FORMAT_WITH_HOLES : FORMAT_PLAIN;
+    w.format = head->tip.ordinal_end != 0 ? FORMAT_WITH_ORDINALS
+               : head->has_holes          ? FORMAT_WITH_HOLES
+                                          : FORMAT_PLAIN;
     write_u64(&w, head->shard);
     write_u64(&w, head->chain_ms);
     write_u32(&w, head->is_provisional);
@@ -170,6 +191,12 @@ enum status archive_head_encode(const struct archive_head *head, struct buf *out
     write_u64(&w, head->tip.bytes);
     write_u64(&w, head->tip.pieces);
     write_u32(&w, head->tip.is_sealed);
+    if (w.format == FORMAT_WITH_ORDINALS) {
+        write_u64(&w, head->tip.ordinal_end);
+        write_u64(&w, head->tip.created_max_ms);
+        write_u64(&w, head->first.ordinal);
+        write_u32(&w, head->has_holes);
+    }
     for (uint32_t level = 0; level < ARCHIVE_LEVELS; level++) {
         write_u32(&w, head->levels[level].count);
         write_entries(&w, &head->levels[level]);
@@ -186,7 +213,8 @@ enum status archive_head_decode(struct bytes in, struct archive_head *out)
     if (status != STATUS_OK) {
         return status;
     }
-    out->has_holes = format_of(in) == FORMAT_WITH_HOLES;
+    const uint32_t format = format_of(in);
+    const bool has_ordinals = format == FORMAT_WITH_ORDINALS;
     out->shard = reader_u64(&r);
     out->chain_ms = reader_u64(&r);
     out->is_provisional = reader_u32(&r) != 0;
@@ -202,8 +230,12 @@ enum status archive_head_decode(struct bytes in, struct archive_head *out)
     out->tip.bytes = reader_u64(&r);
     out->tip.pieces = reader_u64(&r);
     out->tip.is_sealed = reader_u32(&r) != 0;
+    out->tip.ordinal_end = has_ordinals ? reader_u64(&r) : 0;
+    out->tip.created_max_ms = has_ordinals ? reader_u64(&r) : 0;
+    out->first.ordinal = has_ordinals ? reader_u64(&r) : 0;
+    out->has_holes = has_ordinals ? reader_u32(&r) != 0 : format == FORMAT_WITH_HOLES;
     for (uint32_t level = 0; level < ARCHIVE_LEVELS; level++) {
-        read_entries(&r, reader_u32(&r), &out->levels[level]);
+        read_entries(&r, format, reader_u32(&r), &out->levels[level]);
     }
     uint32_t count = reader_u32(&r);
     r.failed = r.failed || count > ARCHIVE_PRODUCERS_MAX;
@@ -271,16 +303,18 @@ bool archive_batch_find(struct bytes in, size_t *place, struct batch_header *out
     return false;
 }
 
-size_t archive_piece_room(void)
+size_t archive_piece_room(bool has_ordinals)
 {
     return ARCHIVE_OBJECT_BYTES - ARCHIVE_TRAILER_BYTES -
-           (ARCHIVE_OBJECT_BYTES / ARCHIVE_STRETCH_BYTES + 1) * INDEX_ENTRY_BYTES;
+           (ARCHIVE_OBJECT_BYTES / ARCHIVE_STRETCH_BYTES + 1) *
+               (INDEX_ENTRY_BYTES + (has_ordinals ? (size_t)ORDINALS_BYTES : 0));
 }
 
-enum status archive_piece_finish(struct buf *piece)
+enum status archive_piece_finish(struct buf *piece, bool has_ordinals)
 {
-    CHECK(piece->size > 0 && piece->size <= archive_piece_room());
+    CHECK(piece->size > 0 && piece->size <= archive_piece_room(has_ordinals));
     struct writer w = writer_of(piece);
+    w.format = has_ordinals ? FORMAT_WITH_ORDINALS : FORMAT_PLAIN;
     for (size_t at = 0, next = 0; at < w.from;) {
         struct batch_header h;
         CHECK(batch_header_decode(bytes_of(piece->data + at, w.from - at), &h) == STATUS_OK);
@@ -288,6 +322,7 @@ enum status archive_piece_finish(struct buf *piece)
             write_u64(&w, h.base_offset);
             write_u64(&w, h.append_ms);
             write_u32(&w, (uint32_t)at);
+            write_ordinals(&w, h.ordinal_end, h.created_max_ms, h.epoch);
             next = at + ARCHIVE_STRETCH_BYTES;
         }
         at += batch_bytes(&h);
@@ -296,7 +331,7 @@ enum status archive_piece_finish(struct buf *piece)
 }
 
 enum status archive_index_find(struct bytes index, const struct archive_entry *piece,
-                               uint64_t offset, uint64_t time_ms, struct archive_stretch *out)
+                               const struct archive_goal *goal, struct archive_stretch *out)
 {
     struct reader in;
     enum status status = open_trailer(index, MAGIC_PIECE, &in);
@@ -306,11 +341,17 @@ enum status archive_index_find(struct bytes index, const struct archive_entry *p
     *out = (struct archive_stretch){.begin = piece->object.begin, .end = piece->object.end};
     while (in.rest.size > 0) {
         uint64_t begin = reader_u64(&in), first_ms = reader_u64(&in), place = reader_u32(&in);
+        struct archive_goal first = {.offset = begin, .time_ms = first_ms};
+        if (format_of(index) == FORMAT_WITH_ORDINALS) {
+            first.ordinal_end = reader_u64(&in);
+            first.created_max_ms = reader_u64(&in);
+            first.epoch = reader_u32(&in);
+        }
         if (in.failed || begin < out->begin || begin >= piece->object.end ||
             place >= piece->batch_bytes) {
             return STATUS_CORRUPT;
         }
-        if (begin > offset && first_ms >= time_ms && place > 0) {
+        if (archive_goal_is_met(goal, first) && place > 0) {
             out->end = begin;
             break;
         }

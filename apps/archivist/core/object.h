@@ -13,7 +13,11 @@
  *     entry   u64 line, lease, attempt, begin, end, bytes; SHA-256; u64 last_ms, bytes_before,
  *             pieces_before, batch_bytes
  *     pack    u32 count; for each fragment: u64 shard, u64 begin, u64 end, u32 bytes; trailer; then
- *             the batches of all fragments */
+ *             the batches of all fragments
+ *
+ * Format 3 is for objects in which an ordinal is above 0. It adds u64 ordinal_end, u64
+ * created_max_ms and u32 epoch to each entry of an index or a node. After a head's tip it adds the
+ * first two, the u64 ordinal of its start, and u32 has_holes. */
 #pragma once
 
 #include "apps/archivist/core/io.h"
@@ -71,6 +75,29 @@ bool archive_state_is_newer(const char *name, const char *than);
 /* Ends the name of a state that was uploaded before all of its records (A23). */
 #define ARCHIVE_STATE_AHEAD ".ahead"
 
+/* ---- searches ---- */
+
+/* Looks for the first batch that ends above `offset`, and has at least the other values. None of them
+ * falls along a log. Only objects with ordinals know epochs. */
+struct archive_goal {
+    uint64_t offset, time_ms, ordinal_end, created_max_ms;
+    uint32_t epoch;
+};
+
+/* Whether it asks for more than an offset. */
+static inline bool archive_goal_is_search(const struct archive_goal *goal)
+{
+    return goal->time_ms != 0 || goal->ordinal_end != 0 || goal->created_max_ms != 0;
+}
+
+/* `at` has the end and the other values of a batch. */
+static inline bool archive_goal_is_met(const struct archive_goal *goal, struct archive_goal at)
+{
+    return at.offset > goal->offset && at.time_ms >= goal->time_ms &&
+           at.ordinal_end >= goal->ordinal_end && at.created_max_ms >= goal->created_max_ms &&
+           at.epoch >= goal->epoch;
+}
+
 /* ---- trees ---- */
 
 /* A piece, or a page with all below it. */
@@ -79,6 +106,8 @@ struct archive_entry {
     uint64_t last_ms;                     /* no batch is younger */
     uint64_t bytes_before, pieces_before; /* in the chain */
     uint64_t batch_bytes;                 /* of a piece: where its index begins */
+    uint64_t ordinal_end, created_max_ms; /* of its last batch, ... */
+    uint32_t epoch;                       /* ... as is this */
 };
 
 struct archive_node {
@@ -90,7 +119,7 @@ struct archive_node {
 struct archive_head {
     uint64_t shard, chain_ms;
     bool is_provisional; /* of a restored cluster that may be a drill */
-    bool has_holes;      /* as of its last repair; only such a head has format 2 (A30) */
+    bool has_holes;      /* as of its last repair; such a head has format 2 at least (A30) */
     struct archive_start first;
     struct archive_tip tip;
     struct archive_node levels[ARCHIVE_LEVELS];
@@ -114,19 +143,18 @@ NODISCARD enum status archive_head_note(struct archive_head *head, const struct 
 bool archive_batch_find(struct bytes in, size_t *place, struct batch_header *out);
 
 /* The most that a piece's batches may have. */
-size_t archive_piece_room(void);
-/* Appends the index to whole, checked batches. NO_MEMORY. */
-NODISCARD enum status archive_piece_finish(struct buf *piece);
+size_t archive_piece_room(bool has_ordinals);
+/* Appends the index to whole, checked batches. `has_ordinals`: the last one's is above 0. NO_MEMORY. */
+NODISCARD enum status archive_piece_finish(struct buf *piece, bool has_ordinals);
 
 /* A stretch of a piece's batches: at least 64 KiB, unless it is the last. */
 struct archive_stretch {
     uint64_t begin, end; /* offsets */
     uint64_t place;      /* where it begins in the piece */
 };
-/* The stretch in which to look for the first batch that ends above `offset` and was appended at or
- * after `time_ms`. */
+/* The stretch in which to look for the goal. */
 NODISCARD enum status archive_index_find(struct bytes index, const struct archive_entry *piece,
-                                         uint64_t offset, uint64_t time_ms,
+                                         const struct archive_goal *goal,
                                          struct archive_stretch *out);
 
 /* ---- packs ---- */

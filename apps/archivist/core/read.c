@@ -47,7 +47,7 @@ static void prefetch(struct tree *tree, struct archive_entry piece, uint64_t pla
         const struct archive_entry *next = NULL;
         place += ARCHIVE_BLOCK_BYTES - place % ARCHIVE_BLOCK_BYTES;
         if (place >= piece.batch_bytes) {
-            if (tree_find(tree, piece.object.end, 0, &next) != STATUS_OK) {
+            if (tree_find(tree, piece.object.end, &next) != STATUS_OK) {
                 return;
             }
             piece = *next;
@@ -65,6 +65,12 @@ static void prefetch(struct tree *tree, struct archive_entry piece, uint64_t pla
 }
 
 /* ---- one piece ---- */
+
+static struct archive_goal goal_of(const struct archive_reading *r)
+{
+    return (struct archive_goal){r->offset, r->time_ms, r->ordinal_end, r->created_max_ms,
+                                 r->epoch};
+}
 
 /* Reads a piece's batches in order. out->data[kept, out->size) is what follows `place`. */
 struct scan {
@@ -117,11 +123,14 @@ static void scan_pass(struct scan *scan, const struct batch_header *h)
 /* Stops before the first batch that is wanted. */
 static enum status scan_to(struct scan *scan, struct archive_reading *reading)
 {
+    const struct archive_goal goal = goal_of(reading);
     size_t from = scan->kept;
     struct batch_header h;
     enum status status = STATUS_OK;
-    while ((status = scan_header(scan, &h)) == STATUS_OK &&
-           (batch_end(&h) <= reading->offset || h.append_ms < reading->time_ms)) {
+    while (
+        (status = scan_header(scan, &h)) == STATUS_OK &&
+        !archive_goal_is_met(&goal, (struct archive_goal){batch_end(&h), h.append_ms, h.ordinal_end,
+                                                          h.created_max_ms, h.epoch})) {
         bool is_control = (h.flags & BATCH_CONTROL) != 0;
         reading->control_before = is_control ? reading->control_before + h.count : 0;
         reading->follows_record |= !is_control;
@@ -174,8 +183,8 @@ static enum status read_piece(struct scan *scan, struct archive_reading *reading
         job->io->read(job->io->context, &block, piece->batch_bytes - block.from,
                       piece->object.bytes - piece->batch_bytes, &index, &job->error);
     if (status == STATUS_OK) {
-        status = archive_index_find(buf_bytes(&index), piece, reading->offset, reading->time_ms,
-                                    &stretch);
+        const struct archive_goal goal = goal_of(reading);
+        status = archive_index_find(buf_bytes(&index), piece, &goal, &stretch);
     }
     if (status != STATUS_OK) {
         return status;
@@ -230,7 +239,7 @@ static enum status check_hole_before(struct tree *tree, struct archive_reading *
     }
     for (uint64_t high = end; begin < high;) {
         uint64_t middle = high == end ? end - 1 : begin + (high - begin) / 2;
-        enum status status = tree_find(tree, middle, 0, &piece);
+        enum status status = tree_find(tree, middle, &piece);
         if (status != STATUS_OK && status != STATUS_MORE) {
             reading->damage = tree->damage;
             return status;
@@ -253,7 +262,8 @@ static enum status read_tree(struct tree *tree, struct archive_reading *reading,
 {
     struct archive_job *job = tree->job;
     const struct archive_entry *found = NULL;
-    enum status status = tree_find(tree, reading->offset, reading->time_ms, &found);
+    const struct archive_goal goal = goal_of(reading);
+    enum status status = tree_seek(tree, &goal, &found);
     reading->damage = tree->damage;
     if (status != STATUS_OK && status != STATUS_MORE) {
         return status;
@@ -301,7 +311,10 @@ enum status archive_read(struct archive_job *job, struct archive_reading *readin
             (unsigned long long)reading->offset, (unsigned long long)row->first.offset);
     }
     reading->offset = max_u64(reading->offset, row->first.offset);
-    if (reading->offset >= row->tip.end || reading->time_ms > row->tip.last_ms) {
+    const struct archive_goal goal = goal_of(reading);
+    const struct archive_tip *tip = &row->tip;
+    if (!archive_goal_is_met(&goal, (struct archive_goal){tip->end, tip->last_ms, tip->ordinal_end,
+                                                          tip->created_max_ms, tip->epoch})) {
         return STATUS_MORE;
     }
     const struct archive_range *lost = archive_row_range(
@@ -309,7 +322,7 @@ enum status archive_read(struct archive_job *job, struct archive_reading *readin
     if (lost != NULL && !is_seek) {
         return read_lost(job, reading, lost->end, out);
     }
-    if (is_seek && reading->time_ms == 0) {
+    if (is_seek && !archive_goal_is_search(&goal)) {
         reading->next = reading->offset;
         return STATUS_OK;
     }

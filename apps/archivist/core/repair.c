@@ -14,8 +14,8 @@ struct repair {
     bool is_headless; /* `tree` is the marked one, or empty */
     bool has_changed;
     uint64_t verified_bytes;
-    uint64_t appended_ms;        /* of the last piece that `tree` has got */
-    struct archive_range *holes; /* in order */
+    struct archive_entry appended; /* the last piece that `tree` has got */
+    struct archive_range *holes;   /* in order */
     size_t hole_count, hole_capacity;
 };
 
@@ -99,10 +99,14 @@ static enum status clear_between_holes(struct repair *r, uint64_t end)
 static enum status append_piece(struct repair *r, struct archive_entry piece,
                                 struct archive_tip *tip)
 {
-    piece.last_ms = r->appended_ms = max_u64(r->appended_ms, piece.last_ms);
+    piece.last_ms = max_u64(r->appended.last_ms, piece.last_ms);
+    piece.ordinal_end = max_u64(r->appended.ordinal_end, piece.ordinal_end);
+    piece.created_max_ms = max_u64(r->appended.created_max_ms, piece.created_max_ms);
+    piece.epoch = (uint32_t)max_u64(r->appended.epoch, piece.epoch);
     piece.bytes_before = tip->bytes;
     piece.pieces_before = tip->pieces++;
     tip->bytes += piece.batch_bytes;
+    r->appended = piece;
     return tree_add(r->tree, &piece);
 }
 
@@ -119,7 +123,7 @@ static enum status append_uploads(struct repair *r, struct archive_tip *tip)
     enum status status = tree_open(job, &job->row.head, false, &newest);
     for (uint64_t offset = repaired.end; status == STATUS_OK && offset < tip->end;) {
         const struct archive_entry *piece = NULL;
-        status = tree_find(newest, offset, 0, &piece);
+        status = tree_find(newest, offset, &piece);
         if (status == STATUS_OK) {
             offset = piece->object.end;
             status = append_piece(r, *piece, tip);
@@ -144,7 +148,9 @@ static enum status commit(struct repair *r, struct archive_tip tip, struct archi
     if (status == STATUS_OK && r->job->uploads != NULL && r->job->uploads->row.tip.end > tip.end) {
         status = append_uploads(r, &tip);
     }
-    tip.last_ms = max_u64(tip.last_ms, r->appended_ms);
+    tip.last_ms = max_u64(tip.last_ms, r->appended.last_ms);
+    tip.ordinal_end = max_u64(tip.ordinal_end, r->appended.ordinal_end);
+    tip.created_max_ms = max_u64(tip.created_max_ms, r->appended.created_max_ms);
     r->tree->head.has_holes |= r->hole_count > 0;
     return status == STATUS_OK ? tree_commit(r->tree, &tip, lineage) : status;
 }
@@ -198,7 +204,7 @@ static enum status repair_next(struct repair *r, uint64_t *offset)
 {
     const struct archive_entry *piece = NULL;
     uint64_t begin = *offset;
-    enum status status = tree_find(r->tree, begin, 0, &piece);
+    enum status status = tree_find(r->tree, begin, &piece);
     r->salvage.trusts_pages = job_is_damage(status) || (status == STATUS_MORE && r->is_headless);
     if (status == STATUS_OK && piece->object.begin <= begin) {
         *offset = piece->object.end;

@@ -145,7 +145,7 @@ static enum status check_same_log(struct tree *tree, const struct archive_change
     uint64_t chain_ms = best->head.line != 0 ? best->time_ms : job->row.chain_ms;
     const struct archive_entry *piece = NULL;
     enum status status =
-        tree->head.chain_ms == chain_ms ? tree_find(tree, tip->end, 0, &piece) : STATUS_CORRUPT;
+        tree->head.chain_ms == chain_ms ? tree_find(tree, tip->end, &piece) : STATUS_CORRUPT;
     if (status != STATUS_OK) {
         return status == STATUS_MORE ? STATUS_CORRUPT : status;
     }

@@ -65,7 +65,8 @@ static enum status search_piece(struct key_search *search, const struct archive_
     enum status status =
         get_part(search->job, piece, piece->batch_bytes, piece->object.bytes, &index);
     if (status == STATUS_OK) {
-        status = archive_index_find(buf_bytes(&index), piece, piece->object.end - 1, 0, &last);
+        status = archive_index_find(buf_bytes(&index), piece,
+                                    &(struct archive_goal){.offset = piece->object.end - 1}, &last);
     }
     if (status == STATUS_OK) {
         status = search_part(search, piece, last.place, piece->batch_bytes);
@@ -84,7 +85,7 @@ static enum status find_lacking_keys(struct archive_job *job, struct archive_cha
     for (uint64_t end = job->row.head.end;
          status == STATUS_OK && !search.is_done && end > job->row.first.offset;) {
         const struct archive_entry *piece = NULL;
-        status = tree_find(tree, end - 1, 0, &piece);
+        status = tree_find(tree, end - 1, &piece);
         if (status == STATUS_OK && piece->object.begin < end) {
             end = piece->object.begin;
             status = search_piece(&search, piece);
@@ -157,6 +158,13 @@ static enum status add_lineage(struct archive_job *job, struct chain *chain)
                                     .generation = chain->tip.generation};
     batch_make_epoch_start(&(struct epoch_start){.epoch = slot.epoch, .lineage = true}, &slot,
                            batch, &h);
+    if (chain->tip.ordinal_end !=
+        0) { /* the leader's LINEAGE skips those of all other generations */
+        h.has_ordinals = true;
+        h.ordinal_end = chain->tip.ordinal_end;
+        h.created_max_ms = chain->tip.created_max_ms;
+        batch_header_encode(&h, batch);
+    }
     size_t from = chain->batches.size;
     enum status status = buf_append(&chain->batches, batch, sizeof(batch));
     return job_fail(job,

@@ -37,8 +37,12 @@ static enum status flush(struct salvage *s, const struct archive_object *source,
     }
     struct archive_entry piece = {.object = {.begin = first.base_offset, .end = s->chain.tip.end},
                                   .last_ms = s->chain.tip.last_ms,
-                                  .batch_bytes = batches->size};
-    enum status status = job_fail(s->job, archive_piece_finish(batches), "a piece");
+                                  .batch_bytes = batches->size,
+                                  .ordinal_end = s->chain.tip.ordinal_end,
+                                  .created_max_ms = s->chain.tip.created_max_ms,
+                                  .epoch = s->chain.tip.epoch};
+    enum status status =
+        job_fail(s->job, archive_piece_finish(batches, piece.ordinal_end != 0), "a piece");
     if (status == STATUS_OK && source != NULL && source->begin == piece.object.begin &&
         source->end == piece.object.end && bytes_equal(body, buf_bytes(batches))) {
         piece.object = *source;
@@ -105,7 +109,8 @@ static enum status take_batch(struct salvage *s, const struct batch_header *h, c
     bool is_roll = h->control_type == BATCH_EPOCH_START && h->epoch == chain->tip.epoch;
     bool continues = !chain->is_full && !is_roll && h->base_offset == chain->tip.end &&
                      h->prev_crc == chain->tip.crc &&
-                     chain->batches.size + batch_bytes(h) <= archive_piece_room();
+                     chain->batches.size + batch_bytes(h) <=
+                         archive_piece_room(h->ordinal_end != 0 || chain->tip.ordinal_end != 0);
     enum status status = continues ? STATUS_OK : upload(s);
     if (status != STATUS_OK) {
         return status;

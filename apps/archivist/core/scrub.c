@@ -75,7 +75,7 @@ static enum status check_next(struct scrub *scrub)
     const struct archive_entry *piece = NULL;
     AUTO(buf_release) struct buf body = {0};
     uint64_t begin = scrub->offset;
-    enum status status = tree_find(scrub->tree, begin, 0, &piece);
+    enum status status = tree_find(scrub->tree, begin, &piece);
     if (job_is_damage(status)) {
         archive_report(job, scrub->tree->damage);
         scrub->offset = scrub->tree->damage.end;

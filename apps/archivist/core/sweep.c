@@ -35,7 +35,7 @@ static enum status find_entry(struct sweep *sweep, const struct archive_object *
                               const struct archive_entry **out)
 {
     const struct archive_entry *piece = NULL;
-    enum status status = tree_find(sweep->tree, max_u64(object->begin, sweep->first), 0, &piece);
+    enum status status = tree_find(sweep->tree, max_u64(object->begin, sweep->first), &piece);
     *out = NULL;
     for (uint32_t level = 0; status == STATUS_OK && level < ARCHIVE_LEVELS; level++) {
         const struct archive_entry *entry = sweep->tree->path[level];
@@ -109,8 +109,10 @@ enum status archive_sweep(struct archive_job *job, struct archive_swept *out)
         .job = job, .tree = status == STATUS_OK ? tree : NULL, .first = row->mark.first.offset};
     const struct archive_entry *kept = NULL;
     if (ARCHIVE_MUTANT(DELETE_BEFORE_COMMIT) && status == STATUS_OK &&
-        tree_find(tree, sweep.first, job->view.now_ms - job->view.retention_ms, &kept) ==
-            STATUS_OK) {
+        tree_seek(tree,
+                  &(struct archive_goal){.offset = sweep.first,
+                                         .time_ms = job->view.now_ms - job->view.retention_ms},
+                  &kept) == STATUS_OK) {
         sweep.first = kept->object.begin;
     }
     status = job_is_damage(status) ? STATUS_OK : status;

@@ -38,11 +38,17 @@ void tree_free(struct tree **tree)
 
 /* ---- searching ---- */
 
-static const struct archive_entry *search(const struct archive_node *node, uint64_t offset,
-                                          uint64_t time_ms)
+static bool meets(const struct archive_entry *e, const struct archive_goal *goal)
 {
-    ARRAY_SEARCH(uint32_t, at, node->count,
-                 node->entries[at].object.end <= offset || node->entries[at].last_ms < time_ms);
+    return archive_goal_is_met(goal,
+                               (struct archive_goal){e->object.end, e->last_ms, e->ordinal_end,
+                                                     e->created_max_ms, e->epoch});
+}
+
+static const struct archive_entry *search(const struct archive_node *node,
+                                          const struct archive_goal *goal)
+{
+    ARRAY_SEARCH(uint32_t, at, node->count, !meets(&node->entries[at], goal));
     return at < node->count ? &node->entries[at] : NULL;
 }
 
@@ -66,14 +72,14 @@ static enum status load_page(struct tree *tree, uint32_t level, const struct arc
     return status;
 }
 
-enum status tree_find(struct tree *tree, uint64_t offset, uint64_t time_ms,
+enum status tree_seek(struct tree *tree, const struct archive_goal *goal,
                       const struct archive_entry **out)
 {
     const struct archive_entry *entry = NULL;
     uint32_t level = ARCHIVE_LEVELS;
     while (entry == NULL && level > 0) {
         level--;
-        entry = tree->path[level] = search(&tree->head.levels[level], offset, time_ms);
+        entry = tree->path[level] = search(&tree->head.levels[level], goal);
     }
     while (entry != NULL && level > 0) {
         level--;
@@ -81,10 +87,15 @@ enum status tree_find(struct tree *tree, uint64_t offset, uint64_t time_ms,
         if (status != STATUS_OK) {
             return status;
         }
-        entry = tree->path[level] = search(&tree->pages[level], offset, time_ms);
+        entry = tree->path[level] = search(&tree->pages[level], goal);
     }
     *out = entry;
     return entry != NULL ? STATUS_OK : STATUS_MORE;
+}
+
+enum status tree_find(struct tree *tree, uint64_t offset, const struct archive_entry **out)
+{
+    return tree_seek(tree, &(struct archive_goal){.offset = offset}, out);
 }
 
 /* ---- growing ---- */
@@ -97,7 +108,10 @@ static enum status write_page(struct tree *tree, uint32_t level)
     struct archive_entry page = {.object = {.begin = first->object.begin, .end = last->object.end},
                                  .last_ms = last->last_ms,
                                  .bytes_before = first->bytes_before,
-                                 .pieces_before = first->pieces_before};
+                                 .pieces_before = first->pieces_before,
+                                 .ordinal_end = last->ordinal_end,
+                                 .created_max_ms = last->created_max_ms,
+                                 .epoch = last->epoch};
     AUTO(buf_release) struct buf body = {0};
     enum status status = job_fail(tree->job, archive_page_encode(node, &body), "a page");
     if (status == STATUS_OK) {
@@ -150,7 +164,10 @@ enum status tree_append(struct tree *tree, const struct archive_object *piece,
                                         .last_ms = chain->tip.last_ms,
                                         .bytes_before = before->bytes,
                                         .pieces_before = before->pieces,
-                                        .batch_bytes = batch_bytes};
+                                        .batch_bytes = batch_bytes,
+                                        .ordinal_end = chain->tip.ordinal_end,
+                                        .created_max_ms = chain->tip.created_max_ms,
+                                        .epoch = chain->tip.epoch};
     enum status status =
         job_fail(tree->job, note_producers(&tree->head, bytes_of(chain->batches.data, batch_bytes)),
                  "the producers of a head");
@@ -159,7 +176,7 @@ enum status tree_append(struct tree *tree, const struct archive_object *piece,
 
 static void drop_expired(struct archive_node *node, uint64_t first)
 {
-    const struct archive_entry *kept = search(node, first, 0);
+    const struct archive_entry *kept = search(node, &(struct archive_goal){.offset = first});
     node->count = kept == NULL ? 0 : node->count - (uint32_t)(kept - node->entries);
     if (kept != NULL) {
         memmove(node->entries, kept, node->count * sizeof(*kept));

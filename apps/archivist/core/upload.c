@@ -38,7 +38,8 @@ enum status upload_piece(struct archive_job *job, struct chain *chain)
     AUTO(tree_free) struct tree *tree = NULL;
     enum status status = open_for_append(job, &tree);
     if (status == STATUS_OK) {
-        status = job_fail(job, archive_piece_finish(&chain->batches), "a piece");
+        status = job_fail(job, archive_piece_finish(&chain->batches, chain->tip.ordinal_end != 0),
+                          "a piece");
     }
     if (status == STATUS_OK) {
         status = job_put_object(job, ARCHIVE_PIECE, buf_bytes(&chain->batches), &piece);
@@ -71,7 +72,7 @@ static bool piece_is_due(const struct archive_job *job, const struct archive_log
     const struct archive_view *view = &job->view;
     uint64_t pending_ms = job->tenure->pending_ms;
     uint64_t age_ms = pending_ms != 0 && view->now_ms > pending_ms ? view->now_ms - pending_ms : 0;
-    return log->pending_bytes >= archive_piece_room() || log->seal_end != 0 ||
+    return log->pending_bytes >= archive_piece_room(false) || log->seal_end != 0 ||
            log->generation > job->row.tip.generation ||
            (log->pending_bytes >= ARCHIVE_PIECE_BYTES_MIN &&
             (age_ms >= view->lag_ms * 3 / 4 || job->tenure->safe_ms < view->flush_ms)) ||
@@ -223,11 +224,12 @@ static enum status find_first(struct archive_job *job, uint64_t cutoff, struct a
     const struct archive_entry *piece = NULL;
     enum status status = tree_open(job, &job->row.head, false, &tree);
     first->offset = job->row.first.offset;
+    first->ordinal = job->row.first.ordinal;
     first->until_ms = job->row.tip.last_ms;
-    while (status == STATUS_OK &&
-           (status = tree_find(tree, first->offset, 0, &piece)) == STATUS_OK &&
+    while (status == STATUS_OK && (status = tree_find(tree, first->offset, &piece)) == STATUS_OK &&
            piece->last_ms < cutoff) {
         first->offset = piece->object.end;
+        first->ordinal = piece->ordinal_end;
     }
     if (status == STATUS_OK) {
         first->bytes = piece->bytes_before;
@@ -249,10 +251,12 @@ static enum status expire(struct archive_job *job)
     if (!job_has_lease(job)) {
         return job_take(job);
     }
-    struct archive_change change = {
-        .kind = ARCHIVE_EXPIRE,
-        .first = {.offset = row->tip.end, .bytes = row->tip.bytes, .pieces = row->tip.pieces},
-        .time_ms = row->tip.last_ms};
+    struct archive_change change = {.kind = ARCHIVE_EXPIRE,
+                                    .first = {.offset = row->tip.end,
+                                              .bytes = row->tip.bytes,
+                                              .pieces = row->tip.pieces,
+                                              .ordinal = row->tip.ordinal_end},
+                                    .time_ms = row->tip.last_ms};
     if (row->tip.last_ms >= cutoff) {
         enum status status = find_first(job, cutoff, &change.first);
         if (status != STATUS_OK) {

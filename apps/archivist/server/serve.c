@@ -72,7 +72,10 @@ static enum status try_read(struct lane *lane, struct read *read, struct archive
     uint32_t max_bytes = in->max_bytes == 0 ? READ_BYTES : in->max_bytes;
     *reading =
         in->is_seek
-            ? (struct archive_reading){.time_ms = in->time_ms}
+            ? (struct archive_reading){.time_ms = in->time_ms,
+                                       .ordinal_end = in->ordinal_end,
+                                       .created_max_ms = in->created_max_ms,
+                                       .epoch = in->epoch}
             : (struct archive_reading){.offset = in->offset,
                                        .max_bytes = (uint32_t)min_u64(max_bytes, READ_BYTES_MAX)};
     read->batches.size = 0;

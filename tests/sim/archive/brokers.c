@@ -29,7 +29,7 @@ static struct batch *keep(const struct batch *batch)
     return kept;
 }
 
-static void make_data(const struct batch_slot *slot, struct batch *out)
+static void make_data(struct batch_slot slot, struct batch *out)
 {
     struct batch_builder builder = {0};
     uint64_t data = rng_next(&world.rng);
@@ -39,8 +39,17 @@ static void make_data(const struct batch_slot *slot, struct batch *out)
     }
     struct bytes bytes = batch_builder_finish(&builder, 0, 0, 0);
     memcpy(out->bytes, bytes.data, bytes.size);
+    slot.ordinals = 2 * builder.count;
+    slot.created_ms = slot.append_ms - data % 100000;
     batch_builder_release(&builder);
-    batch_assign(out->bytes, slot, &out->h);
+    batch_assign(out->bytes, &slot, &out->h);
+}
+
+/* In odd seeds, shards become Kafka's partitions after a few batches. */
+static struct batch_tally tally_of(const struct batch_header *before)
+{
+    bool begins = world.seed % 2 == 1 && !before->has_ordinals && batch_end(before) >= 20;
+    return begins ? batch_tally_begin(before->generation) : batch_tally_of(before);
 }
 
 static void append(uint32_t shard, enum batch_control control)
@@ -52,14 +61,15 @@ static void append(uint32_t shard, enum batch_control control)
                                     .append_ms = world.now_ms,
                                     .epoch = log->epoch,
                                     .prev_crc = batch.before->h.header_crc,
-                                    .generation = log->generation};
+                                    .generation = log->generation,
+                                    .before = tally_of(&batch.before->h)};
     if (control == BATCH_SEAL) {
         batch_make_seal(&slot, batch.bytes, &batch.h);
     } else if (control == BATCH_LINEAGE) {
         batch_make_epoch_start(&(struct epoch_start){.epoch = log->epoch, .lineage = true}, &slot,
                                batch.bytes, &batch.h);
     } else {
-        make_data(&slot, &batch);
+        make_data(slot, &batch);
     }
     CHECK(log->end + 1 < LOG_BATCHES);
     log->batches[++log->end] = keep(&batch);

@@ -150,17 +150,31 @@ static enum status read_at(struct archive_job *job, struct archive_reading *read
     return status;
 }
 
+/* By create time, by ordinal or by arrival. *wanted becomes the first batch that has as much. */
+static struct archive_reading seek_for(const struct batch **wanted, uint32_t kind)
+{
+    const struct batch_header *h = &(*wanted)->h;
+    if (h->ordinals > 0 && kind == 0 && h->created_max_ms > (*wanted)->before->h.created_max_ms) {
+        return (struct archive_reading){.created_max_ms = h->created_max_ms};
+    }
+    if (h->ordinals > 0 && kind <= 1) {
+        return (struct archive_reading){.ordinal_end = batch_ordinal_begin(h) + 1,
+                                        .epoch = h->epoch};
+    }
+    while ((*wanted)->before->h.append_ms == h->append_ms) {
+        *wanted = (*wanted)->before;
+    }
+    return (struct archive_reading){.time_ms = h->append_ms};
+}
+
 static void check_seek(struct archive_job *job, const struct log *log, uint32_t at)
 {
     const struct batch *wanted = log->batches[at];
-    struct archive_reading reading = {.time_ms = wanted->h.append_ms,
-                                      .next = batch_end(&log->batches[log->start]->h)};
+    struct archive_reading reading = seek_for(&wanted, at % 3);
+    reading.next = batch_end(&log->batches[log->start]->h);
     AUTO(buf_release) struct buf out = {0};
     if (archive_must_seek(reading.next, false) && archive_read(job, &reading, &out) != STATUS_OK) {
         return;
-    }
-    while (wanted->before->h.append_ms == wanted->h.append_ms) {
-        wanted = wanted->before;
     }
     bool is_early = reading.next < wanted->h.base_offset && job->row.shard != world.damaged_shard;
     /* A LINEAGE has no records, so a seek may pass one whose time is lost. */
@@ -170,7 +184,7 @@ static void check_seek(struct archive_job *job, const struct log *log, uint32_t 
         latest = batch_end(&wanted->h);
     }
     if (is_early || (reading.next > latest && !is_expired(wanted))) {
-        fail("A13: the time of offset %llx of shard %u is found at %llx",
+        fail("A13: the time or ordinal of offset %llx of shard %u is found at %llx",
              (hex)wanted->h.base_offset, (uint32_t)job->row.shard, (hex)reading.next);
     }
 }
@@ -225,6 +239,15 @@ void check_shard(uint32_t shard)
     if (batch_end(&start->h) > row->tip.end && !is_expired(start)) {
         fail("A7: offset %llx of shard %u is neither in its log nor in its archive",
              (hex)start->h.base_offset, shard);
+    }
+    const struct batch *tip = batch_at(row->shard, row->tip.end, row->tip.crc);
+    if (tip != NULL && row->head.end == row->tip.end &&
+        tip->h.ordinal_end != row->tip.ordinal_end) {
+        fail("the archive of shard %u ends with the wrong ordinal", shard);
+    }
+    const struct batch *first = log->batches[log_find(log, row->first.offset)];
+    if (row->first.offset < row->tip.end && row->first.ordinal > batch_ordinal_begin(&first->h)) {
+        fail("the archive of shard %u has records below its first ordinal", shard);
     }
     check_row(row, row);
     check_range(row, row->shard == world.damaged_shard);

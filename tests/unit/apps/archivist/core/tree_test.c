@@ -17,21 +17,29 @@ static struct store {
     uint64_t gets, bytes;
     struct archive_block cached;
     struct archive_row row;
+    uint64_t switched; /* the first piece with ordinals; 0: none has any */
 } store;
 
 static void make_piece(uint64_t number, struct chain *out)
 {
-    const struct batch_slot slot = {.shard = store.row.shard,
-                                    .base_offset = number,
-                                    .append_ms = (number + 1) * PIECE_MS,
-                                    .epoch = 1};
+    const struct batch_slot slot = {
+        .shard = store.row.shard,
+        .base_offset = number,
+        .append_ms = (number + 1) * PIECE_MS,
+        .epoch = 1,
+        .before = {.has_ordinals = store.switched != 0 && number >= store.switched,
+                   .ordinal_end = 3 * number,
+                   .created_max_ms = 7 * number}};
     struct batch_header h;
     assert_int_equal(buf_reserve(&out->batches, PIECE_BYTES), STATUS_OK);
     batch_make_seal(&slot, out->batches.data, &h);
     out->batches.size = PIECE_BYTES;
-    assert_int_equal(archive_piece_finish(&out->batches), STATUS_OK);
+    assert_int_equal(archive_piece_finish(&out->batches, h.ordinal_end != 0), STATUS_OK);
     out->tip = (struct archive_tip){.end = number + 1,
                                     .last_ms = slot.append_ms,
+                                    .epoch = 1,
+                                    .ordinal_end = h.ordinal_end,
+                                    .created_max_ms = h.created_max_ms,
                                     .bytes = (number + 1) * PIECE_BYTES,
                                     .pieces = number + 1};
 }
@@ -136,6 +144,40 @@ TEST(a_seek_among_a_million_pieces_takes_four_small_gets)
         assert_in_range(store.gets, 2, 4);
         assert_in_range(store.bytes, 1, 100 * 1024);
     }
+    empty_store();
+}
+
+static uint32_t format_of(const struct stored *stored)
+{
+    return get_u32(stored->body.data + stored->body.size - 8);
+}
+
+TEST(seeks_by_ordinal_and_create_time_pass_the_pages_from_before_the_switch)
+{
+    enum { PIECES = 1000, SWITCHED = 300 };
+    const struct archive_io io = {.put = put, .get = get, .read = read_block, .change = change_row};
+    store.row =
+        (struct archive_row){.shard = 7, .state = ARCHIVE_ACTIVE, .lease = 1, .chain_ms = 1};
+    store.switched = SWITCHED;
+    struct archive_job job = {.io = &io,
+                              .view.line = 1,
+                              .row = store.row,
+                              .tenure = &(struct archive_tenure){.line = 1, .lease = 1}};
+    fill(&job, PIECES);
+    assert_int_equal(format_of(&store.objects[0]), 1);
+    assert_int_equal(format_of(&store.objects[1]), 3);
+    AUTO(buf_release) struct buf out = {0};
+    for (uint64_t wanted = 1; wanted < PIECES; wanted++) {
+        struct archive_reading seeks[] = {{.ordinal_end = 3 * wanted - 2, .epoch = 1},
+                                          {.created_max_ms = 7 * wanted}};
+        for (size_t i = 0; i < 2; i++) {
+            assert_int_equal(archive_read(&job, &seeks[i], &out), STATUS_OK);
+            assert_int_equal(seeks[i].next, max_u64(wanted, SWITCHED));
+        }
+    }
+    struct archive_reading beyond[] = {{.ordinal_end = 3 * PIECES}, {.ordinal_end = 1, .epoch = 2}};
+    assert_int_equal(archive_read(&job, &beyond[0], &out), STATUS_MORE);
+    assert_int_equal(archive_read(&job, &beyond[1], &out), STATUS_MORE);
     empty_store();
 }
 
