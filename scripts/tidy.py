@@ -59,7 +59,7 @@ LAYERS = {
     "broker/storage/log": "proto/wire broker/storage/disk broker/storage/journal broker/replica",
     "broker/storage/disks": "lib/identity proto/schema broker/storage/disk broker/storage/log",
     "broker/stream/shard": "proto/wire lib/archive proto/codec broker/storage/crypt broker/storage/log broker/replica",
-    "broker/stream/api": "lib/archive lib/iam/rights proto/wire proto/codec proto/net proto/schema broker/storage/crypt broker/stream/history "
+    "broker/stream/api": "lib/archive lib/kafka_batch lib/iam/rights proto/wire proto/codec proto/net proto/schema broker/storage/crypt broker/stream/history "
                          "proto/route broker/stream/quota broker/stream/shard",
     "broker/stream/route": "broker/stream/shard proto/net proto/route proto/schema",
     "broker/stream/history": "lib/usage proto/schema",

@@ -54,6 +54,9 @@ void api_free(struct api *api)
     slots_free(api->slots);
     batch_builder_release(&api->kept);
     coder_release(&api->coder);
+    kafka_coder_release(&api->kafka_coder);
+    batch_builder_release(&api->converting);
+    buf_release(&api->converted);
     free(api);
 }
 

@@ -75,6 +75,22 @@ static struct counter *counter_of(struct window *w, uint64_t id, struct bytes ke
     return counter;
 }
 
+/* The record stands for `every` records. `place` decides its bucket; NULL: its key's hash does. */
+static void sample(struct hot_shard *hot, const struct record *record, const struct hash_key *place,
+                   uint32_t every)
+{
+    struct window *w = hot->current;
+    struct hash_key hash = hash_key_of_partition_key(record->key);
+    struct counter *counter = counter_of(w, hash.low, record->key);
+    uint64_t bytes = (record->data.size + record->key.size) * every;
+    counter->weight += bytes;
+    counter->bytes += bytes;
+    counter->records += every;
+    w->bytes += bytes;
+    w->records += every;
+    w->buckets[load_bucket_of(hot->range, place != NULL ? *place : hash)] += bytes;
+}
+
 void hot_keys_note(struct hot_keys *all, uint64_t shard, struct bytes records, uint32_t count,
                    uint64_t now_ms)
 {
@@ -83,20 +99,28 @@ void hot_keys_note(struct hot_keys *all, uint64_t shard, struct bytes records, u
     struct record record;
     while (hot != NULL && records.size > 0 && record_next(&records, &record) == STATUS_OK) {
         /* At random: a fixed stride would miss keys that take turns. */
-        if (rng_below(&hot->rng, every) != 0) {
-            continue;
+        if (rng_below(&hot->rng, every) == 0) {
+            sample(hot, &record, record.has_hash_key ? &record.hash_key : NULL, every);
         }
-        struct window *w = hot->current;
-        struct hash_key hash = hash_key_of_partition_key(record.key);
-        struct counter *counter = counter_of(w, hash.low, record.key);
-        uint64_t bytes = (record.data.size + record.key.size) * every;
-        counter->weight += bytes;
-        counter->bytes += bytes;
-        counter->records += every;
-        w->bytes += bytes;
-        w->records += every;
-        w->buckets[load_bucket_of(hot->range, record.has_hash_key ? record.hash_key : hash)] +=
-            bytes;
+    }
+}
+
+void hot_keys_note_kafka(struct hot_keys *all, struct kafka_coder *coder, uint64_t shard,
+                         const struct batch_header *h, struct bytes payload, uint64_t now_ms)
+{
+    struct hot_shard *hot = find(all, shard, now_ms);
+    struct kafka_records records;
+    if (hot == NULL || kafka_records_open(coder, h, payload, &records) != STATUS_OK) {
+        return;
+    }
+    const uint32_t every = records.count / LOAD_SAMPLES_MAX + 1;
+    struct kafka_record stored;
+    while (records.index < records.count && kafka_records_next(&records, &stored)) {
+        if (rng_below(&hot->rng, every) == 0) {
+            struct kafka_key_text text;
+            const struct record record = kafka_record_convert(&stored, &text);
+            sample(hot, &record, &hot->range.first, every);
+        }
     }
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/arena.h"
 #include "broker/stream/api/load.h"
+#include "lib/kafka_batch/kafka_batch.h"
 #include "proto/schema/monitor.pb-c.h"
 
 enum {
@@ -27,6 +28,10 @@ void hot_keys_release(struct hot_keys *all);
 /* Samples the records of a batch, about LOAD_SAMPLES_MAX of its `count`, if the shard is sampled. */
 void hot_keys_note(struct hot_keys *all, uint64_t shard, struct bytes records, uint32_t count,
                    uint64_t now_ms);
+/* The same for a payload with CODEC_KAFKA. Its producer chose the shard, so its records count as having
+ * the shard's first hash key. */
+void hot_keys_note_kafka(struct hot_keys *all, struct kafka_coder *coder, uint64_t shard,
+                         const struct batch_header *h, struct bytes payload, uint64_t now_ms);
 
 /* Starts or prolongs the sampling. The reply is in the arena, and borrows keys until the next call.
  * LIMIT: HOT_SHARDS_MAX others are sampled. NO_MEMORY. */

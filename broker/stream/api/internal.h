@@ -72,6 +72,9 @@ struct api {
     struct slots *slots;
     struct batch_builder kept; /* of a batch, the records that no limit refuses */
     struct coder coder;        /* of compressed ones, to judge their records */
+    struct kafka_coder kafka_coder;
+    struct batch_builder converting; /* convert.c: one batch, ... */
+    struct buf converted;            /* ... and all of a reply */
 
     /* Of one reply from the tail. */
     struct log_batch batches[API_TAIL_BATCHES];
@@ -97,6 +100,9 @@ void api_measure(struct api *api, struct pending_put *p);
 /* Of `count` records, all but the first `taken` were throttled. */
 void api_measure_throttled(struct api *api, uint64_t shard, struct bytes records, uint32_t taken,
                            uint32_t count);
+/* For hot keys: a batch with CODEC_KAFKA was put. */
+void api_note_kafka_keys(struct api *api, uint64_t shard, const struct batch_header *h,
+                         struct bytes payload);
 void api_get_hot_keys(struct api *api, struct session_call *call);
 
 /* history.c: one sample each. The gateway records the reads of its own clients for their stream,

@@ -85,6 +85,15 @@ void api_measure(struct api *api, struct pending_put *p)
     }
 }
 
+void api_note_kafka_keys(struct api *api, uint64_t shard, const struct batch_header *h,
+                         struct bytes payload)
+{
+    if (api->hot_keys.count > 0) {
+        hot_keys_note_kafka(&api->hot_keys, &api->kafka_coder, shard, h, payload,
+                            net_now_ms(api->options.loop));
+    }
+}
+
 /* ---- what others ask ---- */
 
 void api_get_hot_keys(struct api *api, struct session_call *call)

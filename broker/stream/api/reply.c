@@ -84,10 +84,15 @@ struct wish api_wish_of(const struct session_call *call, const struct shard *sha
                         .is_native =
                             request->limit == WEIR__READ__LIMIT__NONE && request->consumer == 0,
                         .limited = request->limit != WEIR__READ__LIMIT__NONE};
-    if (call->caller.role != RPC_ROLE_BROKER || wish.is_fetch) {
+    if (wish.is_fetch) {
         return wish;
     }
-    wish.max_plain_bytes = wish.max_bytes;
+    wish.max_sent_bytes = request->max_bytes;
+    wish.max_bytes -= (uint32_t)((uint64_t)wish.max_bytes * shard->kafka_saved_permille / 1000);
+    if (call->caller.role != RPC_ROLE_BROKER) {
+        return wish;
+    }
+    wish.max_plain_bytes = request->max_bytes;
     wish.max_bytes -= (uint32_t)((uint64_t)wish.max_bytes * shard->saved_permille / 1000);
     wish.may_refer = request->may_refer;
     if (request->referral != NULL) {
@@ -250,6 +255,11 @@ void api_reply_batches(struct api *api, struct session_call *call, struct shard 
         api_refuse(api, call, shard->id, status,
                    status == STATUS_CORRUPT ? "the encrypted records there have been tampered with"
                                             : status_text(status));
+        return;
+    }
+    status = api_convert(api, shard, wish, &plain);
+    if (status != STATUS_OK) {
+        api_refuse(api, call, shard->id, status, status_text(status));
         return;
     }
     if (wish->max_plain_bytes != 0) {

@@ -8,6 +8,7 @@ struct wish {
     uint64_t offset;
     uint32_t max_bytes, max_records;
     uint32_t max_plain_bytes; /* of the batches once they are decompressed; 0: no limit */
+    uint32_t max_sent_bytes;  /* of the batches once Kafka's are converted */
     bool limited, tip, uncounted;
     bool is_native; /* not for GetRecords or SubscribeToShard */
     bool is_fetch;  /* ARCHIVE_FETCH */
@@ -49,10 +50,15 @@ void api_count_read(struct api *api, struct shard *shard, const struct wish *wis
 void api_reply_read(const struct api *api, struct session_call *call, const struct shard *shard,
                     const struct read_result *result);
 
-/* Rejects what has expired, decrypts, counts and replies; a fetch gets the batches as they are.
- * Compressed batches stay so: readers decompress. */
+/* Rejects what has expired, decrypts, converts, counts and replies; a fetch gets the batches as they are.
+ * Compressed batches but Kafka's stay so: readers decompress. */
 void api_reply_batches(struct api *api, struct session_call *call, struct shard *shard,
                        const struct wish *wish, const struct read_result *result);
+
+/* convert.c: replaces decrypted batches of format 2 by what the reader knows, in api->converted. The
+ * result may then end earlier, also within a stored batch. CORRUPT, NO_MEMORY. */
+NODISCARD enum status api_convert(struct api *api, struct shard *shard, const struct wish *wish,
+                                  struct read_result *result);
 
 /* archived.c: answers a read below the log start, now or later. */
 void api_read_trimmed(struct api *api, struct session_call *call, struct shard *shard,

@@ -194,6 +194,7 @@ struct shard {
     struct shard_peer peers[SHARD_PEERS_MAX];
 
     uint32_t saved_permille;         /* by compression, in the last backlog that a broker read */
+    uint32_t kafka_saved_permille;   /* by Kafka's batches, in the last one that was converted */
     struct shard_counters counters;  /* broker/stream/api's */
     struct shard_observer *observer; /* broker/queue/leader's; NULL for the shards of streams */
 

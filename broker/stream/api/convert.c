@@ -1,0 +1,177 @@
+/* Batches of a Kafka topic for all other readers, who know only format 1 and ordinary records.
+ *
+ * A batch loses its ordinals. One that Kafka's producer wrote becomes uncompressed batches with its
+ * records from the reader's offset on. Their checksums are new, so `prev_crc` no longer forms a chain;
+ * only replicas and archivists follow that, and they get the stored bytes. */
+#include "base/crc32c.h"
+#include "base/minmax.h"
+#include "broker/stream/api/reply.h"
+
+enum { AT_PAYLOAD_BYTES = 12, AT_FORMAT = 46 }; /* in a batch's header */
+
+struct conversion {
+    struct api *api;
+    const struct wish *wish;
+    uint64_t next_offset, last_ms; /* after what api->converted has */
+    uint64_t records_left;
+    bool is_full;
+};
+
+/* Every read of every stream asks this, so it decodes no header. */
+static bool has_ordinals(const struct read_result *result)
+{
+    for (uint32_t i = 0; i < result->piece_count; i++) {
+        const struct bytes piece = result->pieces[i];
+        for (size_t at = 0; at + BATCH_HEADER_BYTES <= piece.size;
+             at += BATCH_HEADER_BYTES + (size_t)get_u32(piece.data + at + AT_PAYLOAD_BYTES)) {
+            if (piece.data[at + AT_FORMAT] != BATCH_FORMAT) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+NODISCARD static enum status append(struct conversion *c, struct batch_header h,
+                                    struct bytes payload)
+{
+    struct buf *out = &c->api->converted;
+    enum status status = buf_reserve(out, BATCH_HEADER_BYTES + payload.size);
+    if (status == STATUS_OK) {
+        batch_drop_ordinals(&h);
+        batch_header_encode(&h, out->data + out->size);
+        memcpy(out->data + out->size + BATCH_HEADER_BYTES, payload.data, payload.size);
+        out->size += BATCH_HEADER_BYTES + payload.size;
+        c->next_offset = batch_end(&h);
+        c->last_ms = h.append_ms;
+    }
+    return status;
+}
+
+/* Appends what the builder has, as the part of `stored` that begins at c->next_offset. */
+NODISCARD static enum status flush(struct conversion *c, const struct batch_header *stored)
+{
+    struct batch_builder *builder = &c->api->converting;
+    if (builder->count == 0) {
+        return STATUS_OK;
+    }
+    const struct bytes payload =
+        bytes_of(builder->buf.data + BATCH_HEADER_BYTES, builder->buf.size - BATCH_HEADER_BYTES);
+    const struct batch_header h = {.payload_crc = crc32c(0, payload.data, payload.size),
+                                   .payload_bytes = (uint32_t)payload.size,
+                                   .shard = stored->shard,
+                                   .epoch = stored->epoch,
+                                   .count = builder->count,
+                                   .base_offset = c->next_offset,
+                                   .append_ms = stored->append_ms,
+                                   .key_id = stored->key_id,
+                                   .generation = stored->generation};
+    batch_builder_reset(builder);
+    return append(c, h, payload);
+}
+
+/* Each read of a part decompresses the whole batch. So libweir, which takes a first batch of any size,
+ * gets all of it that a frame can carry. A gateway would pay for what it cannot send on. */
+static bool has_room(const struct conversion *c, const struct record *record)
+{
+    const struct api *api = c->api;
+    const size_t most =
+        c->wish->max_plain_bytes != 0 ? c->wish->max_plain_bytes : BATCH_PAYLOAD_MAX;
+    const size_t size = api->converted.size + api->converting.buf.size;
+    return size == 0 || (c->records_left > 0 && size + batch_record_bytes(record) <= most);
+}
+
+NODISCARD static enum status append_kafka(struct conversion *c, const struct batch_header *h,
+                                          struct bytes payload)
+{
+    struct batch_builder *builder = &c->api->converting;
+    struct kafka_records records;
+    enum status status = kafka_records_open(&c->api->kafka_coder, h, payload, &records);
+    while (status == STATUS_OK && records.index < records.count) {
+        struct kafka_record stored;
+        struct kafka_key_text text;
+        if (!kafka_records_next(&records, &stored)) {
+            return STATUS_CORRUPT;
+        }
+        if (h->base_offset + records.index <= c->wish->offset) {
+            continue;
+        }
+        const struct record record = kafka_record_convert(&stored, &text);
+        if (!has_room(c, &record)) {
+            c->is_full = true;
+            break;
+        }
+        status = batch_builder_add(builder, &record);
+        c->records_left -= c->records_left > 0;
+        if (status == STATUS_OK && builder->count == BATCH_RECORDS_MAX) {
+            status = flush(c, h);
+        }
+    }
+    return status == STATUS_OK ? flush(c, h) : status;
+}
+
+NODISCARD static enum status convert_batch(struct conversion *c, const struct batch_header *h,
+                                           struct bytes payload)
+{
+    const bool is_kafka = h->codec == CODEC_KAFKA;
+    const size_t size = c->api->converted.size;
+    const size_t more =
+        BATCH_HEADER_BYTES + (is_kafka ? codec_plain_bytes(h, payload) : payload.size);
+    c->is_full |= size > 0 && (size + more > c->wish->max_sent_bytes || c->records_left == 0);
+    if (c->is_full) {
+        return STATUS_OK;
+    }
+    const uint64_t begin = max_u64(h->base_offset, c->wish->offset);
+    if (is_kafka) {
+        c->next_offset = begin;
+        return append_kafka(c, h, payload);
+    }
+    if ((h->flags & BATCH_CONTROL) == 0) {
+        c->records_left -= min_u64(c->records_left, batch_end(h) - begin);
+    }
+    return append(c, *h, payload);
+}
+
+enum status api_convert(struct api *api, struct shard *shard, const struct wish *wish,
+                        struct read_result *result)
+{
+    if (wish->is_stored || !has_ordinals(result)) {
+        return STATUS_OK;
+    }
+    struct conversion c = {.api = api,
+                           .wish = wish,
+                           .records_left = wish->max_records != 0 ? wish->max_records : UINT64_MAX};
+    uint64_t stored_bytes = 0;
+    api->converted.size = 0;
+    batch_builder_reset(&api->converting);
+    for (uint32_t i = 0; i < result->piece_count; i++) {
+        for (struct bytes rest = result->pieces[i]; rest.size > 0;) {
+            struct batch_header h;
+            if (batch_header_decode(rest, &h) != STATUS_OK || batch_bytes(&h) > rest.size) {
+                return STATUS_CORRUPT;
+            }
+            enum status status =
+                convert_batch(&c, &h, bytes_of(rest.data + BATCH_HEADER_BYTES, h.payload_bytes));
+            if (status != STATUS_OK) {
+                return status;
+            }
+            stored_bytes += c.next_offset > h.base_offset ? batch_bytes(&h) : 0;
+            if (c.is_full && result->archived.end != 0) {
+                result->archived.bytes += batch_bytes(&h);
+                result->archived.gaps += (h.flags & BATCH_CONTROL) != 0 ? h.count : 0;
+            }
+            rest = bytes_of(rest.data + batch_bytes(&h), rest.size - batch_bytes(&h));
+        }
+    }
+    const uint64_t size = api->converted.size;
+    if (c.next_offset < shard->commit) {
+        shard->kafka_saved_permille =
+            (uint32_t)((size - min_u64(stored_bytes, size)) * 1000 / size);
+    }
+    api->pieces[0] = buf_bytes(&api->converted);
+    result->pieces = api->pieces;
+    result->piece_count = 1;
+    result->next_offset = c.next_offset;
+    result->last_ms = c.last_ms;
+    return STATUS_OK;
+}
