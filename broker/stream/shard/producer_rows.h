@@ -22,16 +22,18 @@ struct stamp {
 
 struct entry {
     uint64_t base, append_ms;
-    uint32_t seq;
+    uint32_t seq, count;
     uint16_t epoch;
-    uint16_t count;
-    struct stamp stamp;
+    union {
+        struct stamp stamp;
+        uint64_t ordinal; /* of a Kafka producer: that of the batch's first record */
+    };
 };
-static_assert(BATCH_RECORDS_MAX <= UINT16_MAX, "a batch's count fits its entry");
 
 struct producer {
     struct list lru; /* on producer_table.lru, the longest silent first */
     uint64_t id;
+    bool is_kafka;      /* Kafka's clients can name any id, so theirs are kept apart */
     uint64_t last_ms;   /* append time of its newest batch */
     uint64_t passed_ms; /* log time then */
     struct ring ring;
@@ -43,6 +45,7 @@ struct producer_table {
     uint32_t slot_count;     /* a power of two, or 0 */
     uint32_t count;
     struct list lru;
+    uint64_t forgotten_id; /* the highest of Kafka's producers that have expired; 0: none has */
     struct log_time time;
     struct token_table tokens; /* of batches without a producer id */
 };
@@ -50,6 +53,11 @@ struct producer_table {
 static inline struct entry *producer_entry(const struct producer *p, uint32_t index)
 {
     return &p->entries[ring_at(&p->ring, index)];
+}
+
+static inline uint32_t producer_entries_max(bool is_kafka)
+{
+    return is_kafka ? PRODUCER_KAFKA_BATCHES : PRODUCER_BATCHES;
 }
 
 static inline bool token_is_zero(const uint8_t token[BATCH_TOKEN_BYTES])
@@ -60,8 +68,9 @@ static inline bool token_is_zero(const uint8_t token[BATCH_TOKEN_BYTES])
 
 bool producers_have_named(const struct producer_table *table);
 void producers_clear(struct producer_table *table);
-struct producer *producers_find(const struct producer_table *table, uint64_t id); /* NULL: none */
-NODISCARD enum status producers_new(struct producer_table *table, uint64_t id,
+/* NULL: none. */
+struct producer *producers_find(const struct producer_table *table, uint64_t id, bool is_kafka);
+NODISCARD enum status producers_new(struct producer_table *table, uint64_t id, bool is_kafka,
                                     struct producer **out);
 /* Room for one more entry, if need be the oldest one's. */
 NODISCARD enum status producer_ring_room(struct producer *p);

@@ -1,4 +1,12 @@
-/* The bytes of a producer table: for the file beside a segment, and for replicas that are installed. */
+/* The bytes of a producer table: for the file beside a segment, and for replicas that are installed.
+ *
+ *   u32 count, the producers with their batches, u32 count, the stamps and tokens
+ *
+ * Version 3 is written only if the table knows of Kafka's producers. It is:
+ *
+ *   u32 KAFKA_MARK, u64 forgotten_id, then as above, with a byte before each producer: 1 if Kafka's
+ *
+ * Their batches have a count of 32 bits, and an ordinal instead of a stamp. */
 #include <stdlib.h>
 
 #include "base/array.h"
@@ -9,7 +17,11 @@ enum {
     /* id, last_ms, count; then each batch */
     PRODUCER_ENCODED_BYTES = 8 + 8 + 4,
     ENTRY_ENCODED_BYTES = 8 + 8 + 4 + 2 + 2,
+    KAFKA_ENTRY_ENCODED_BYTES = 8 + 8 + 4 + 2 + 4 + 8,
+    KAFKA_MARK = 0x7f000003, /* more than any count, so older programs refuse it */
+    KAFKA_HEAD_BYTES = 4 + 8,
 };
+static_assert(BATCH_RECORDS_MAX <= UINT16_MAX, "a native batch's count has 16 bits here");
 static_assert((int)STAMPS_ENCODED_MAX >= (int)PRODUCERS_MAX, "each has its newest stamp");
 
 /* How many of its entries end at or below `end`. */
@@ -22,20 +34,67 @@ static uint32_t entries_below(const struct producer *p, uint64_t end)
     return n;
 }
 
+static size_t entry_bytes(const struct producer *p)
+{
+    return p->is_kafka ? KAFKA_ENTRY_ENCODED_BYTES : ENTRY_ENCODED_BYTES;
+}
+
 static uint8_t *encode_producer(const struct producer *p, uint32_t entries, uint8_t *at)
 {
     put_u64(at, p->id);
     put_u64(at + 8, p->last_ms);
     put_u32(at + 16, entries);
     at += PRODUCER_ENCODED_BYTES;
-    for (uint32_t i = 0; i < entries; i++, at += ENTRY_ENCODED_BYTES) {
+    for (uint32_t i = 0; i < entries; i++, at += entry_bytes(p)) {
         const struct entry *e = producer_entry(p, i);
         put_u64(at, e->base);
         put_u64(at + 8, e->append_ms);
         put_u32(at + 16, e->seq);
         put_u16(at + 20, e->epoch);
-        put_u16(at + 22, e->count);
+        if (p->is_kafka) {
+            put_u32(at + 22, e->count);
+            put_u64(at + 26, e->ordinal);
+        } else {
+            put_u16(at + 22, (uint16_t)e->count);
+        }
     }
+    return at;
+}
+
+static bool knows_kafka(const struct producer_table *table)
+{
+    LIST_FOR_EACH (node, &table->lru) {
+        if (CONTAINER_OF(node, struct producer, lru)->is_kafka) {
+            return true;
+        }
+    }
+    return table->forgotten_id != 0;
+}
+
+static uint8_t *encode_producers(const struct producer_table *table, uint64_t end, uint8_t *at)
+{
+    bool has_kafka = knows_kafka(table);
+    if (has_kafka) {
+        put_u32(at, KAFKA_MARK);
+        put_u64(at + 4, table->forgotten_id);
+        at += KAFKA_HEAD_BYTES;
+    }
+    uint8_t *count_at = at;
+    uint32_t count = 0;
+    at += 4;
+    LIST_FOR_EACH (node, &table->lru) {
+        const struct producer *p = CONTAINER_OF(node, struct producer, lru);
+        uint32_t below = entries_below(p, end);
+        if (below == 0) {
+            continue;
+        }
+        if (has_kafka) {
+            *at++ = p->is_kafka;
+        }
+        at = encode_producer(p, below, at);
+        count++;
+    }
+    put_u32(count_at, count);
     return at;
 }
 
@@ -46,7 +105,7 @@ static uint8_t *encode_stamps(const struct producer_table *table, uint64_t end, 
 {
     LIST_FOR_EACH (node, &table->lru) {
         const struct producer *p = CONTAINER_OF(node, struct producer, lru);
-        uint32_t entries = entries_below(p, end);
+        uint32_t entries = p->is_kafka ? 0 : entries_below(p, end);
         for (uint32_t i = entries > each ? entries - each : 0; i < entries; i++) {
             const struct entry *e = producer_entry(p, i);
             if (!token_is_zero(e->stamp.bytes)) {
@@ -76,11 +135,11 @@ enum status producer_table_encode(const struct producer_table *table, uint64_t e
 enum status producer_table_encode_segment(const struct producer_table *table, uint64_t base,
                                           uint64_t end, struct buf *out)
 {
-    size_t size = 4, entries = 0;
+    size_t size = KAFKA_HEAD_BYTES + 4, entries = 0;
     LIST_FOR_EACH (node, &table->lru) {
-        uint32_t count = CONTAINER_OF(node, struct producer, lru)->ring.count;
-        size += PRODUCER_ENCODED_BYTES + (size_t)count * ENTRY_ENCODED_BYTES;
-        entries += count;
+        const struct producer *p = CONTAINER_OF(node, struct producer, lru);
+        size += 1 + PRODUCER_ENCODED_BYTES + p->ring.count * entry_bytes(p);
+        entries += p->ring.count;
     }
     uint32_t each = table->count == 0 ? 0 : STAMPS_ENCODED_MAX / table->count;
     size_t stamps = entries < STAMPS_ENCODED_MAX ? entries : STAMPS_ENCODED_MAX;
@@ -89,17 +148,7 @@ enum status producer_table_encode_segment(const struct producer_table *table, ui
         return status;
     }
     size_t before = out->size;
-    uint8_t *start = out->data + out->size, *at = start + 4;
-    uint32_t count = 0;
-    LIST_FOR_EACH (node, &table->lru) {
-        const struct producer *p = CONTAINER_OF(node, struct producer, lru);
-        uint32_t below = entries_below(p, end);
-        if (below > 0) {
-            at = encode_producer(p, below, at);
-            count++;
-        }
-    }
-    put_u32(start, count);
+    uint8_t *start = out->data + out->size, *at = encode_producers(table, end, start);
     size_t tokens_at = out->size + (size_t)(at - start);
     uint32_t stamped = 0, tokens = 0;
     at = encode_stamps(table, end, each, &stamped, at + 4);
@@ -120,17 +169,19 @@ enum status producer_table_encode_segment(const struct producer_table *table, ui
     return STATUS_OK;
 }
 
-NODISCARD static enum status decode_producer(struct producer_table *table, struct reader *reader)
+NODISCARD static enum status decode_producer(struct producer_table *table, bool has_kafka,
+                                             struct reader *reader)
 {
+    bool is_kafka = has_kafka && reader_u8(reader) != 0;
     uint64_t id = reader_u64(reader);
     uint64_t last_ms = reader_u64(reader);
     uint32_t count = reader_u32(reader);
-    if (reader->failed || id == 0 || count == 0 || count > PRODUCER_BATCHES ||
-        producers_find(table, id) != NULL) {
+    if (reader->failed || id == 0 || count == 0 || count > producer_entries_max(is_kafka) ||
+        producers_find(table, id, is_kafka) != NULL) {
         return STATUS_CORRUPT;
     }
     struct producer *p;
-    enum status status = producers_new(table, id, &p);
+    enum status status = producers_new(table, id, is_kafka, &p);
     if (status != STATUS_OK) {
         return status;
     }
@@ -144,7 +195,10 @@ NODISCARD static enum status decode_producer(struct producer_table *table, struc
         e.append_ms = reader_u64(reader);
         e.seq = reader_u32(reader);
         e.epoch = reader_u16(reader);
-        e.count = reader_u16(reader);
+        e.count = is_kafka ? reader_u32(reader) : reader_u16(reader);
+        if (is_kafka) {
+            e.ordinal = reader_u64(reader);
+        }
         p->entries[ring_push(&p->ring)] = e;
         if (reader->failed || e.count == 0) {
             return STATUS_CORRUPT;
@@ -164,7 +218,7 @@ static int compare_places(const void *a, const void *b)
     return left->base < right->base ? -1 : left->base > right->base;
 }
 
-/* Where each batch of a producer is remembered, by its offset. NULL: out of memory. */
+/* Where each batch with a stamp is remembered, by its offset. NULL: out of memory. */
 static struct place *places_new(const struct producer_table *table, size_t *out_count)
 {
     size_t count = 0;
@@ -174,12 +228,13 @@ static struct place *places_new(const struct producer_table *table, size_t *out_
     struct place *places = malloc((count + 1) * sizeof(*places)), *next = places;
     LIST_FOR_EACH (node, &table->lru) {
         const struct producer *p = CONTAINER_OF(node, struct producer, lru);
-        for (uint32_t i = 0; places != NULL && i < p->ring.count; i++) {
+        for (uint32_t i = 0; places != NULL && !p->is_kafka && i < p->ring.count; i++) {
             struct entry *e = producer_entry(p, i);
             *next++ = (struct place){e->base, e};
         }
     }
     if (places != NULL) {
+        count = (size_t)(next - places);
         qsort(places, count, sizeof(*places), compare_places);
     }
     *out_count = count;
@@ -216,9 +271,14 @@ enum status producer_table_decode(struct producer_table *table, struct bytes in)
     producers_clear(table);
     struct reader reader = reader_of(in);
     uint32_t count = reader_u32(&reader);
+    bool has_kafka = count == KAFKA_MARK;
+    if (has_kafka) {
+        table->forgotten_id = reader_u64(&reader);
+        count = reader_u32(&reader);
+    }
     enum status status = reader.failed || count > PRODUCERS_MAX ? STATUS_CORRUPT : STATUS_OK;
     for (uint32_t i = 0; i < count && status == STATUS_OK; i++) {
-        status = decode_producer(table, &reader);
+        status = decode_producer(table, has_kafka, &reader);
     }
     if (status == STATUS_OK && reader.rest.size > 0) { /* older tables end here */
         status = decode_tokens(table, &reader);
@@ -245,7 +305,8 @@ enum status producer_snapshot_shorten(struct buf *snapshot)
         status = producer_table_encode(table, UINT64_MAX, snapshot);
     }
     if (status == STATUS_OK && snapshot->size > PRODUCER_SNAPSHOT_SENT_MAX) {
-        struct producer_table only_tokens = {.tokens = table->tokens};
+        struct producer_table only_tokens = {.forgotten_id = table->forgotten_id,
+                                             .tokens = table->tokens};
         list_init(&only_tokens.lru);
         snapshot->size = 0;
         status = producer_table_encode(&only_tokens, UINT64_MAX, snapshot);

@@ -5,7 +5,9 @@
 
 #include "base/check.h"
 #include "base/list.h"
+#include "base/minmax.h"
 #include "broker/stream/shard/producer_rows.h"
+#include "proto/codec/codec.h"
 
 enum { SLOTS_MIN = 16, RING_MIN = 4 };
 
@@ -43,6 +45,7 @@ void producers_clear(struct producer_table *table)
     table->slots = NULL;
     table->slot_count = 0;
     table->count = 0;
+    table->forgotten_id = 0;
     token_table_clear(&table->tokens);
 }
 
@@ -54,7 +57,7 @@ void producer_table_free(struct producer_table *table)
     }
 }
 
-struct producer *producers_find(const struct producer_table *table, uint64_t id)
+struct producer *producers_find(const struct producer_table *table, uint64_t id, bool is_kafka)
 {
     if (table->slot_count == 0) {
         return NULL;
@@ -62,10 +65,16 @@ struct producer *producers_find(const struct producer_table *table, uint64_t id)
     uint32_t mask = table->slot_count - 1;
     for (uint32_t i = (uint32_t)mix(id) & mask;; i = (i + 1) & mask) {
         struct producer *p = table->slots[i];
-        if (p == NULL || p->id == id) {
+        if (p == NULL || (p->id == id && p->is_kafka == is_kafka)) {
             return p;
         }
     }
+}
+
+static struct producer *producer_of(const struct producer_table *table,
+                                    const struct batch_header *h)
+{
+    return producers_find(table, h->producer_id, h->codec == CODEC_KAFKA);
 }
 
 static void place(struct producer **slots, uint32_t slot_count, struct producer *p)
@@ -122,6 +131,11 @@ static const struct entry *newest(const struct producer *p)
     return producer_entry(p, p->ring.count - 1);
 }
 
+static uint32_t next_seq(const struct producer *p)
+{
+    return (newest(p)->seq + newest(p)->count) & (p->is_kafka ? INT32_MAX : UINT32_MAX);
+}
+
 static struct stamp stamp_of(const struct batch_header *h)
 {
     struct stamp stamp = {0};
@@ -144,13 +158,14 @@ static bool is_same(const struct entry *e, const struct batch_header *h)
 /* The entry of this very batch, NULL if none is remembered. */
 static const struct entry *original(const struct producer *p, const struct batch_header *h)
 {
-    for (uint32_t i = p->ring.count; i-- > 0;) {
+    uint32_t depth = p->is_kafka ? PRODUCER_KAFKA_RETRIES : PRODUCER_BATCHES;
+    for (uint32_t i = p->ring.count; i-- > 0 && depth-- > 0;) {
         const struct entry *e = producer_entry(p, i);
         if (e->epoch != h->producer_epoch) {
             return NULL;
         }
         if (e->seq == h->producer_seq && e->count == h->count) {
-            return is_same(e, h) ? e : NULL;
+            return p->is_kafka || is_same(e, h) ? e : NULL;
         }
     }
     return NULL;
@@ -162,12 +177,12 @@ struct producer_original producer_table_original(const struct producer_table *ta
     if (h->producer_id == 0) {
         const struct token_batch known = token_table_find(&table->tokens, h);
         CHECK(known.count > 0);
-        return (struct producer_original){known.append_ms, known.count};
+        return (struct producer_original){.append_ms = known.append_ms, .count = known.count};
     }
-    const struct producer *p = producers_find(table, h->producer_id);
+    const struct producer *p = producer_of(table, h);
     const struct entry *e = p != NULL ? original(p, h) : NULL;
     CHECK(e != NULL);
-    return (struct producer_original){e->append_ms, e->count};
+    return (struct producer_original){e->append_ms, e->count, p->is_kafka ? e->ordinal : 0};
 }
 
 static uint32_t uncommitted(const struct producer *p, uint64_t commit)
@@ -198,9 +213,10 @@ enum status producer_table_check(struct producer_table *table, const struct batc
         *out_original = known.base;
         return STATUS_EXISTS;
     }
-    const struct producer *p = producers_find(table, h->producer_id);
+    const struct producer *p = producer_of(table, h);
     if (p == NULL) {
-        return h->producer_seq == 0 ? STATUS_OK : STATUS_UNKNOWN_PRODUCER;
+        bool may_be_forgotten = h->codec == CODEC_KAFKA && h->producer_id <= table->forgotten_id;
+        return h->producer_seq == 0 || may_be_forgotten ? STATUS_OK : STATUS_UNKNOWN_PRODUCER;
     }
     const struct entry *last = newest(p);
     if (h->producer_epoch < last->epoch) {
@@ -210,7 +226,7 @@ enum status producer_table_check(struct producer_table *table, const struct batc
         if (h->producer_seq != 0) {
             return STATUS_OUT_OF_ORDER; /* a new epoch begins at 0 */
         }
-    } else if (h->producer_seq != last->seq + last->count) { /* sequences wrap at 2^32 */
+    } else if (h->producer_seq != next_seq(p)) {
         const struct entry *e = original(p, h);
         if (e == NULL) {
             return STATUS_OUT_OF_ORDER;
@@ -218,18 +234,20 @@ enum status producer_table_check(struct producer_table *table, const struct batc
         *out_original = e->base;
         return STATUS_EXISTS;
     }
-    return uncommitted(p, commit) >= PRODUCER_UNCOMMITTED_MAX ? STATUS_BUSY : STATUS_OK;
+    uint32_t most = p->is_kafka ? PRODUCER_KAFKA_UNCOMMITTED_MAX : PRODUCER_UNCOMMITTED_MAX;
+    return uncommitted(p, commit) >= most ? STATUS_BUSY : STATUS_OK;
 }
 
 enum status producer_ring_room(struct producer *p)
 {
-    if (p->ring.count == PRODUCER_BATCHES) {
+    if (p->ring.count == producer_entries_max(p->is_kafka)) {
         ring_pop(&p->ring);
     }
     return RING_ROOM(&p->ring, p->entries, 1, RING_MIN) ? STATUS_OK : STATUS_NO_MEMORY;
 }
 
-enum status producers_new(struct producer_table *table, uint64_t id, struct producer **out)
+enum status producers_new(struct producer_table *table, uint64_t id, bool is_kafka,
+                          struct producer **out)
 {
     enum status status = grow_slots(table);
     if (status != STATUS_OK) {
@@ -240,6 +258,7 @@ enum status producers_new(struct producer_table *table, uint64_t id, struct prod
         return STATUS_NO_MEMORY;
     }
     p->id = id;
+    p->is_kafka = is_kafka;
     list_push(&table->lru, &p->lru);
     place(table->slots, table->slot_count, p);
     table->count++;
@@ -275,6 +294,7 @@ static void expire(struct producer_table *table)
             list_push(&table->lru, &p->lru);
             continue;
         }
+        table->forgotten_id = max_u64(table->forgotten_id, p->is_kafka ? p->id : 0);
         forget(table, p);
     }
 }
@@ -284,9 +304,9 @@ enum status producer_table_add(struct producer_table *table, const struct batch_
     if (h->producer_id == 0) {
         return token_table_add(&table->tokens, h);
     }
-    struct producer *p = producers_find(table, h->producer_id);
+    struct producer *p = producer_of(table, h);
     if (p == NULL) {
-        enum status status = producers_new(table, h->producer_id, &p);
+        enum status status = producers_new(table, h->producer_id, h->codec == CODEC_KAFKA, &p);
         if (status != STATUS_OK) {
             return status;
         }
@@ -298,12 +318,17 @@ enum status producer_table_add(struct producer_table *table, const struct batch_
         }
         return status;
     }
-    p->entries[ring_push(&p->ring)] = (struct entry){.base = h->base_offset,
-                                                     .append_ms = h->append_ms,
-                                                     .seq = h->producer_seq,
-                                                     .epoch = h->producer_epoch,
-                                                     .count = (uint16_t)h->count,
-                                                     .stamp = stamp_of(h)};
+    struct entry *e = &p->entries[ring_push(&p->ring)];
+    *e = (struct entry){.base = h->base_offset,
+                        .append_ms = h->append_ms,
+                        .seq = h->producer_seq,
+                        .epoch = h->producer_epoch,
+                        .count = h->count};
+    if (p->is_kafka) {
+        e->ordinal = h->ordinal_end - h->count;
+    } else {
+        e->stamp = stamp_of(h);
+    }
     producers_heard(table, p, h->append_ms);
     expire(table);
     return STATUS_OK;
@@ -326,7 +351,7 @@ void producer_table_truncate(struct producer_table *table, uint64_t end)
 bool producer_table_newest(const struct producer_table *table, uint64_t id,
                            struct producer_newest *out)
 {
-    const struct producer *p = producers_find(table, id);
+    const struct producer *p = producers_find(table, id, false);
     if (p == NULL) {
         return false;
     }
@@ -334,7 +359,7 @@ bool producer_table_newest(const struct producer_table *table, uint64_t id,
     *out = (struct producer_newest){.end = last->base + last->count,
                                     .append_ms = last->append_ms,
                                     .epoch = last->epoch,
-                                    .next_seq = last->seq + last->count};
+                                    .next_seq = next_seq(p)};
     memcpy(out->token, last->stamp.bytes, sizeof(out->token));
     return true;
 }

@@ -8,6 +8,11 @@
  * producer, and the table remembers that many more; what can still be truncated has therefore
  * never pushed out the batch that is the newest afterwards.
  *
+ * A batch with Kafka's codec follows Kafka's rules. Its sequence wraps at 2^31. A retry is one of the
+ * newest five batches with the same epoch, sequence and count, whatever it holds. An unknown producer
+ * may begin at any sequence if it may have been forgotten, that is, if one with the same or a higher
+ * id was. Otherwise its first batch is missing, and this one must not overtake it.
+ *
  * Pure: no I/O, no clock. One home thread. */
 #pragma once
 
@@ -21,7 +26,10 @@
 enum {
     PRODUCER_UNCOMMITTED_MAX = 64, /* of one producer in one shard; the next one gets BUSY */
     PRODUCER_BATCHES = 128,        /* remembered of one producer: twice the above */
-    PRODUCERS_MAX = 10000,         /* of one shard; the one silent for longest goes first */
+    PRODUCER_KAFKA_RETRIES = 5,
+    PRODUCER_KAFKA_UNCOMMITTED_MAX = 11,
+    PRODUCER_KAFKA_BATCHES = PRODUCER_KAFKA_RETRIES + PRODUCER_KAFKA_UNCOMMITTED_MAX,
+    PRODUCERS_MAX = 10000, /* of one shard; the one silent for longest goes first */
     PRODUCER_SNAPSHOT_SENT_MAX = 8 * 1024 * 1024, /* bytes, to a replica that is installed */
 };
 /* Of log time (log_time.h): a producer that has been silent for longer is forgotten. */
@@ -54,11 +62,12 @@ NODISCARD enum status producer_table_check(struct producer_table *table,
 struct producer_original {
     uint64_t append_ms; /* part of the sequence numbers that its records have */
     uint32_t count;     /* its records: fewer when the rest was refused */
+    uint64_t ordinal;   /* of the first one, if the batch is Kafka's */
 };
 struct producer_original producer_table_original(const struct producer_table *table,
                                                  const struct batch_header *h);
 
-/* The newest batch of a producer. */
+/* The newest batch of a producer that is not Kafka's. */
 struct producer_newest {
     uint64_t end; /* behind its last record */
     uint64_t append_ms;
@@ -90,7 +99,8 @@ NODISCARD enum status producer_table_encode(const struct producer_table *table, 
  * then leave no gap. Not so if the table has a named producer. */
 NODISCARD enum status producer_table_encode_segment(const struct producer_table *table,
                                                     uint64_t base, uint64_t end, struct buf *out);
-/* Makes of such a snapshot what producer_table_encode() gives, which every release can read. If
+/* Makes of such a snapshot what producer_table_encode() gives, which every release can read
+ * unless it has Kafka's producers. If
  * that exceeds PRODUCER_SNAPSHOT_SENT_MAX, only its tokens stay. */
 NODISCARD enum status producer_snapshot_shorten(struct buf *snapshot);
 /* The highest offset whose shortened snapshot has all earlier tokens that are valid at the append

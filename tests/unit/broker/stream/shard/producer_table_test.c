@@ -1,4 +1,6 @@
 #include "broker/stream/shard/producer_table.h"
+#include "broker/stream/shard/token_table.h"
+#include "proto/codec/codec.h"
 #include "tests/support/test.h"
 
 static struct batch_header batch(uint64_t id, uint16_t epoch, uint32_t seq, uint32_t count,
@@ -279,5 +281,133 @@ TEST(a_producer_with_a_name_is_remembered)
     assert_int_equal(newest.end, 13);
     assert_int_equal(newest.token[15], 9);
     assert_false(producer_table_newest(t, PRODUCER_NAMED | 2, &newest));
+    producer_table_free(t);
+}
+
+/* ---- Kafka's producers ---- */
+
+enum { ORDINAL_SHIFT = 1000 };
+
+static struct batch_header kafka(uint64_t id, uint16_t epoch, uint32_t seq, uint32_t count,
+                                 uint64_t base)
+{
+    struct batch_header h = batch(id, epoch, seq, count, base);
+    h.codec = CODEC_KAFKA;
+    h.ordinal_end = base + ORDINAL_SHIFT + count;
+    h.payload_crc = (uint32_t)base; /* a retry need not have the same bytes */
+    return h;
+}
+
+static size_t restart(struct producer_table *t)
+{
+    struct buf bytes = {0};
+    assert_int_equal(producer_table_encode(t, UINT64_MAX, &bytes), STATUS_OK);
+    assert_int_equal(producer_table_decode(t, buf_bytes(&bytes)), STATUS_OK);
+    size_t size = bytes.size;
+    buf_release(&bytes);
+    return size;
+}
+
+TEST(kafkas_newest_five_batches_keep_their_ordinals_and_large_counts)
+{
+    enum { COUNT = 70000, BATCHES = 40 };
+    struct producer_table *t = producer_table_new();
+    uint64_t original = 0;
+    for (uint32_t i = 0; i < BATCHES; i++) {
+        add(t, kafka(5, 3, i * COUNT, COUNT, 1 + i * COUNT));
+    }
+    for (int round = 0; round < 2; round++, restart(t)) {
+        for (uint32_t i = BATCHES - 5; i < BATCHES; i++) {
+            const struct batch_header retry = kafka(5, 3, i * COUNT, COUNT, 0);
+            assert_int_equal(check(t, retry, UINT64_MAX, &original), STATUS_EXISTS);
+            assert_int_equal(original, 1 + i * COUNT);
+            assert_int_equal(producer_table_original(t, &retry).ordinal, original + ORDINAL_SHIFT);
+            assert_int_equal(producer_table_original(t, &retry).count, COUNT);
+            assert_int_equal(
+                check(t, kafka(5, 3, i * COUNT, COUNT - 65536, 0), UINT64_MAX, &original),
+                STATUS_OUT_OF_ORDER);
+        }
+        assert_int_equal(
+            check(t, kafka(5, 3, (BATCHES - 6) * COUNT, COUNT, 0), UINT64_MAX, &original),
+            STATUS_OUT_OF_ORDER);
+        assert_int_equal(check(t, kafka(5, 2, 0, 1, 0), UINT64_MAX, &original),
+                         STATUS_PRODUCER_FENCED);
+        assert_int_equal(check(t, kafka(5, 3, BATCHES * COUNT, 1, 0), UINT64_MAX, &original),
+                         STATUS_OK);
+    }
+    producer_table_free(t);
+}
+
+TEST(kafkas_sequences_wrap_after_31_bits)
+{
+    struct producer_table *t = producer_table_new();
+    uint64_t original = 0;
+    add(t, kafka(5, 0, INT32_MAX - 1, 5, 10));
+    add(t, kafka(6, 0, INT32_MAX - 1, 2, 15));
+    assert_int_equal(check(t, kafka(5, 0, 3, 1, 0), 99, &original), STATUS_OK);
+    assert_int_equal(check(t, kafka(5, 0, 0, 1, 0), 99, &original), STATUS_OUT_OF_ORDER);
+    assert_int_equal(check(t, kafka(6, 0, 0, 1, 0), 99, &original), STATUS_OK);
+    add(t, kafka(5, 0, 3, 1, 17));
+    assert_int_equal(check(t, kafka(5, 0, INT32_MAX - 1, 5, 0), 99, &original), STATUS_EXISTS);
+    assert_int_equal(original, 10);
+    producer_table_free(t);
+}
+
+TEST(five_retries_are_known_after_all_that_was_uncommitted_is_taken_back)
+{
+    struct producer_table *t = producer_table_new();
+    uint64_t original = 0;
+    uint32_t seq = 0;
+    for (; check(t, kafka(5, 0, seq, 1, 0), 100, &original) == STATUS_OK; seq++) {
+        add(t, kafka(5, 0, seq, 1, seq));
+    }
+    assert_int_equal(seq, 100 + PRODUCER_KAFKA_UNCOMMITTED_MAX);
+    producer_table_truncate(t, 100);
+    assert_int_equal(check(t, kafka(5, 0, 95, 1, 0), 100, &original), STATUS_EXISTS);
+    assert_int_equal(check(t, kafka(5, 0, 100, 1, 0), 100, &original), STATUS_OK);
+    producer_table_free(t);
+}
+
+TEST(only_a_kafka_producer_that_may_be_forgotten_begins_anywhere)
+{
+    struct producer_table *t = producer_table_new();
+    uint64_t original = 0;
+    add(t, kafka(50, 0, 0, 1, 0));
+    add(t, batch(60, 0, 0, 1, 1));
+    add(t, kafka(70, 0, 0, 1, 2));
+    producer_table_truncate(t, 2); /* that is not forgetting */
+    assert_int_equal(check(t, kafka(49, 0, 8, 1, 0), 9, &original), STATUS_UNKNOWN_PRODUCER);
+    let_pass(t, 1000000, PRODUCER_EXPIRY_MS + LOG_TIME_STEP_MS);
+    assert_int_equal(producer_table_count(t), 1);
+    for (int round = 0; round < 2; round++, restart(t)) {
+        assert_int_equal(check(t, kafka(50, 0, 8, 1, 0), 9, &original), STATUS_OK);
+        assert_int_equal(check(t, kafka(49, 4, 8, 1, 0), 9, &original), STATUS_OK);
+        assert_int_equal(check(t, kafka(51, 0, 8, 1, 0), 9, &original), STATUS_UNKNOWN_PRODUCER);
+        assert_int_equal(check(t, batch(50, 0, 8, 1, 0), 9, &original), STATUS_UNKNOWN_PRODUCER);
+    }
+    producer_table_free(t);
+}
+
+TEST(a_kafka_producer_does_not_disturb_a_native_one_with_its_id)
+{
+    struct producer_table *t = producer_table_new();
+    struct batch_header native = batch(5, 0, 0, 2, 10), clone = native;
+    uint64_t original = 0;
+    native.dedup_token[0] = 1;
+    clone.dedup_token[0] = 2;
+    add(t, native);
+    size_t old_size = restart(t);
+    assert_int_equal(old_size, 4 + 20 + 24 + 4 + TOKEN_ENCODED_BYTES); /* as releases write it */
+    assert_int_equal(check(t, kafka(5, 7, 0, 2, 0), 99, &original), STATUS_OK);
+    add(t, kafka(5, 7, 0, 2, 12));
+    for (int round = 0; round < 2; round++, restart(t)) {
+        assert_int_equal(check(t, native, 99, &original), STATUS_EXISTS);
+        assert_int_equal(original, 10);
+        assert_int_equal(check(t, clone, 99, &original), STATUS_OUT_OF_ORDER);
+        assert_int_equal(check(t, kafka(5, 7, 0, 2, 0), 99, &original), STATUS_EXISTS);
+        assert_int_equal(original, 12);
+    }
+    producer_table_truncate(t, 12);
+    assert_int_equal(restart(t), old_size);
     producer_table_free(t);
 }
