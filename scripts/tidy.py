@@ -136,7 +136,7 @@ LAYERS = {
 }
 # Parts of several folders: any folder in them may use these, <weir/...> and others of the same part.
 PARTS = {
-    "broker/kafka": "lib/access lib/aws lib/iam lib/iam/rights proto/* broker/gateway broker/gateway/keys broker/stream/*",
+    "broker/kafka": "lib/access lib/aws lib/iam lib/iam/rights lib/kafka_batch proto/* broker/gateway broker/gateway/keys broker/stream/*",
     "lib/sql": "lib/delivery/name lib/record lib/record/file lib/gzip",
     "apps/topics": "lib/access lib/aws lib/delivery/* lib/function lib/objects lib/topics",
     "apps/analytics": "lib/flow apps/worker lib/sql/* lib/delivery/name lib/delivery/spec lib/analytics lib/aws lib/http lib/process client/reader "
@@ -165,6 +165,7 @@ PUBLIC = ("lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/sql/value/rules.h",
           "client/admin/stream_details.h", "client/queue/on_behalf.h", "client/producer/marks.h", "client/producer/strict.h",
           "client/admin/app_group.h", "client/admin/stream_key.h", "client/consumer/memo.h", "lib/function/attempt.h",
           "client/admin/audit.h",
+          "broker/stream/api/ordered.h", "broker/stream/shard/ordinals.h",
           "client/admin/empty_shard.h", "controller/active/sizes.h", "controller/active/providers.h", "controller/gateway/key_pairs.h",
           "controller/gateway/verifiers.h",
           "controller/core/election/backlog.h", "controller/active/copies.h", "controller/active/damage.h", "controller/active/stamps.h",

@@ -17,11 +17,10 @@ enum {
 };
 
 struct queued_put {
-    struct list node;
+    struct api_waiter waiter;
     struct api *api;
     struct session_call *call;
     struct put_request request;
-    uint64_t until_ms;
     uint8_t batch[];
 };
 
@@ -37,10 +36,10 @@ static struct shard *led_shard(const struct api *api, uint64_t id)
     return shard != NULL && shard->open && !shard->is_alone ? shard : NULL;
 }
 
-static bool lacks_room(struct shard *shard, const struct session_call *call)
+static bool lacks_room(struct shard *shard, size_t batch_bytes)
 {
     return shard != NULL &&
-           shard_log_admit(shard->log, call->attachment.size + BATCH_SEAL_BYTES) == STATUS_BUSY;
+           shard_log_admit(shard->log, batch_bytes + BATCH_SEAL_BYTES) == STATUS_BUSY;
 }
 
 /* A repetition needs no room, and its sender must learn that the batch is stored. Nor does a put
@@ -64,27 +63,33 @@ static void reject(struct api *api, struct session_call *call, uint64_t shard)
     api_refuse(api, call, shard, STATUS_BUSY, "the leader's disk does not keep up with its puts");
 }
 
-static void dequeue(struct queued_put *put, bool is_served)
+static void dequeue(struct api *api, struct api_waiter *waiter, bool is_served)
 {
-    struct api *api = put->api;
-    list_remove(&put->node);
-    api->admission.bytes -= memory_for(put->call);
-    put->call->cancelled = NULL;
+    list_remove(&waiter->node);
+    api->admission.bytes -= waiter->memory;
     if (list_empty(&api->admission.queue)) {
         net_timer_stop(api->options.loop, &api->admission.timer);
         api->admission.overtaken = 0;
     }
+    waiter->on_dequeued(waiter, is_served);
+}
+
+static void on_put_dequeued(struct api_waiter *waiter, bool is_served)
+{
+    struct queued_put *put = CONTAINER_OF(waiter, struct queued_put, waiter);
+    put->call->cancelled = NULL;
     if (is_served) {
-        api_append(api, put->call, &put->request);
+        api_append(put->api, put->call, &put->request);
     } else {
-        reject(api, put->call, put->request.shard);
+        reject(put->api, put->call, put->request.shard);
     }
     free(put);
 }
 
 static void on_cancelled(struct session_call *call)
 {
-    dequeue(call->data, false);
+    struct queued_put *put = call->data;
+    dequeue(put->api, &put->waiter, false);
 }
 
 /* False: the next put that is due finds no room. */
@@ -92,16 +97,16 @@ static bool resume(struct api *api, bool only_overtaken)
 {
     struct api_admission *admission = &api->admission;
     while (!list_empty(&admission->queue)) {
-        struct queued_put *put = CONTAINER_OF(admission->queue.next, struct queued_put, node);
-        uint64_t due = OVERTAKING_RATIO * (uint64_t)put->call->attachment.size;
+        const struct api_waiter *put = CONTAINER_OF(admission->queue.next, struct api_waiter, node);
+        uint64_t due = OVERTAKING_RATIO * (uint64_t)put->batch_bytes;
         if (only_overtaken && admission->overtaken < due) {
             break;
         }
-        if (lacks_room(led_shard(api, put->request.shard), put->call)) {
+        if (lacks_room(led_shard(api, put->shard), put->batch_bytes)) {
             return false;
         }
         admission->overtaken -= min_u64(admission->overtaken, due);
-        dequeue(CONTAINER_OF(list_pop(&admission->queue), struct queued_put, node), true);
+        dequeue(api, CONTAINER_OF(list_pop(&admission->queue), struct api_waiter, node), true);
     }
     return true;
 }
@@ -138,15 +143,15 @@ static void on_timer(struct net_timer *timer)
     struct list over; /* a reply may cancel other calls */
     list_init(&over);
     LIST_FOR_EACH_SAFE (node, &api->admission.queue) {
-        const struct queued_put *put = CONTAINER_OF(node, struct queued_put, node);
-        if (put->until_ms <= soon_ms || led_shard(api, put->request.shard) == NULL) {
+        const struct api_waiter *put = CONTAINER_OF(node, struct api_waiter, node);
+        if (put->until_ms <= soon_ms || led_shard(api, put->shard) == NULL) {
             list_remove(node);
             list_push(&over, node);
         }
     }
     while (!list_empty(&over)) {
-        struct queued_put *put = CONTAINER_OF(list_pop(&over), struct queued_put, node);
-        dequeue(put, led_shard(api, put->request.shard) == NULL);
+        struct api_waiter *put = CONTAINER_OF(list_pop(&over), struct api_waiter, node);
+        dequeue(api, put, led_shard(api, put->shard) == NULL);
     }
     api_resume_puts(api);
 }
@@ -176,35 +181,54 @@ static void count_received(struct api_admission *admission, const struct session
     admission->saved_bytes += plain - batch.size;
 }
 
-void api_admit(struct api *api, struct session_call *call, const struct put_request *request)
+bool api_has_room(const struct api *api, struct shard *shard, size_t batch_bytes)
+{
+    return list_empty(&api->admission.queue) && !lacks_room(shard, batch_bytes);
+}
+
+enum status api_await_room(struct api *api, struct api_waiter *waiter)
 {
     struct api_admission *admission = &api->admission;
+    if (list_empty(&admission->queue) && check_later(api) != STATUS_OK) {
+        return STATUS_NO_MEMORY;
+    }
+    waiter->until_ms = min_u64(waiter->until_ms, net_now_ms(api->options.loop) + WAIT_MS_MAX);
+    list_push(&admission->queue, &waiter->node);
+    admission->bytes += waiter->memory;
+    admission->delayed++;
+    return STATUS_OK;
+}
+
+void api_admit(struct api *api, struct session_call *call, const struct put_request *request)
+{
     struct shard *shard = led_shard(api, request->shard);
-    bool is_first = list_empty(&admission->queue);
-    count_received(admission, call);
-    if (shard == NULL || (is_first && !lacks_room(shard, call)) || needs_no_room(shard, call)) {
+    count_received(&api->admission, call);
+    if (shard == NULL || api_has_room(api, shard, call->attachment.size) ||
+        needs_no_room(shard, call)) {
         api_append(api, call, request);
         return;
     }
-    bool fits = admission->bytes + memory_for(call) <= API_QUEUED_BYTES_MAX;
+    bool fits = api->admission.bytes + memory_for(call) <= API_QUEUED_BYTES_MAX;
     struct queued_put *put = fits ? malloc(sizeof(*put) + call->attachment.size) : NULL;
-    if (put == NULL || (is_first && check_later(api) != STATUS_OK)) {
+    if (put != NULL) {
+        *put = (struct queued_put){.waiter = {.shard = request->shard,
+                                              .batch_bytes = call->attachment.size,
+                                              .memory = memory_for(call),
+                                              .until_ms = call->deadline_ms,
+                                              .on_dequeued = on_put_dequeued},
+                                   .api = api,
+                                   .call = call,
+                                   .request = *request};
+        put->request.pace_ms = api_pace_ms(api);
+    }
+    if (put == NULL || api_await_room(api, &put->waiter) != STATUS_OK) {
         free(put);
         reject(api, call, request->shard);
         return;
     }
-    *put = (struct queued_put){
-        .api = api,
-        .call = call,
-        .request = *request,
-        .until_ms = min_u64(call->deadline_ms, net_now_ms(api->options.loop) + WAIT_MS_MAX)};
-    put->request.pace_ms = api_pace_ms(api);
     if (call->attachment.size > 0) {
         call->attachment.data = memcpy(put->batch, call->attachment.data, call->attachment.size);
     }
     call->data = put;
     call->cancelled = on_cancelled;
-    list_push(&admission->queue, &put->node);
-    admission->bytes += memory_for(call);
-    admission->delayed++;
 }

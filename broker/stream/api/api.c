@@ -14,6 +14,7 @@ struct api *api_new(const struct api_options *options)
     }
     api->options = *options;
     list_init(&api->admission.queue);
+    list_init(&api->paused_writers);
     list_init(&api->reads_queued);
     list_init(&api->reads_paced);
     list_init(&api->subscriptions);
@@ -32,6 +33,7 @@ void api_close(struct api *api)
 {
     api->closing = true;
     api_resume_puts(api); /* they are rejected */
+    api_resume_writers(api);
     api_end_subscriptions(api);
     api_refuse_queued(api);
     workers_close(&api->workers);

@@ -22,8 +22,17 @@ struct put_request {
     uint32_t pace_ms; /* api_pace_ms() when it came */
 };
 
+/* A put that waits for room in the journal. Embedded. */
+struct api_waiter {
+    struct list node;
+    uint64_t shard, until_ms;
+    size_t batch_bytes, memory; /* memory: what it has copied */
+    /* Served: there is room, or the shard is not led here. Otherwise its time is up. */
+    void (*on_dequeued)(struct api_waiter *waiter, bool is_served);
+};
+
 struct api_admission {
-    struct list queue;
+    struct list queue;      /* of api_waiter */
     uint64_t bytes;         /* of memory that it takes */
     uint64_t uncommitted;   /* bytes of the puts that have left it and await their reply */
     uint64_t overtaken;     /* bytes of replication, not yet made up for */
@@ -56,6 +65,8 @@ struct api {
     struct api_admission admission;
     struct pending_put *free_puts; /* used again: no allocation per put */
     struct pending_read *free_reads;
+    struct list paused_writers; /* ordered.c */
+    struct net_timer writers_timer;
 
     uint64_t referred_reads;  /* for api_stats */
     uint32_t reading;         /* reads that the store has */
@@ -123,12 +134,24 @@ void api_confirm(struct api *api, struct session_call *call, const struct shard 
 
 /* admission.c: calls api_append(), now or when the journal has room, or answers BUSY. */
 void api_admit(struct api *api, struct session_call *call, const struct put_request *request);
+/* Whether the journal takes the batch now, and nobody is waiting for it. */
+bool api_has_room(const struct api *api, struct shard *shard, size_t batch_bytes);
+NODISCARD enum status api_await_room(struct api *api, struct api_waiter *waiter); /* NO_MEMORY */
 /* How long producers should pause because of the puts that wait. */
 uint32_t api_pace_ms(const struct api *api);
 /* Whether a put took this long because of the many others. The ring hides that from api_pace_ms(),
  * and senders would go on to larger windows than can wait when it is full. */
 bool api_is_congested(const struct api *api, uint64_t commit_us);
 void api_append(struct api *api, struct session_call *call, const struct put_request *request);
+
+/* put.c: counts a put that is committed, and is no retry. */
+void api_count_put(struct api *api, uint64_t shard, uint64_t bytes, uint64_t records,
+                   uint64_t throttled);
+/* NULL: its stream has no team. */
+struct quota *api_quota_of(const struct api *api, uint64_t shard);
+
+/* ordered.c: the writers that pause try again. */
+void api_resume_writers(struct api *api);
 
 /* look_back.c: for the shards that are due, as far as workers are free. */
 void api_start_look_backs(struct api *api);

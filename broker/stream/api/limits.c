@@ -206,6 +206,17 @@ void limits_spend(struct limits *limits, const struct api_limits *rates, uint64_
     }
 }
 
+uint64_t limits_borrow_write(struct limits *limits, const struct api_limits *rates, uint64_t shard,
+                             uint64_t now_ms, uint64_t bytes)
+{
+    struct entry *e = rates->write_bytes == 0 ? NULL : find(limits, rates, shard, now_ms);
+    if (e == NULL) {
+        return 0;
+    }
+    e->write_bytes.tokens -= (int64_t)bytes * 1000;
+    return e->write_bytes.tokens < 0 ? (uint64_t)-e->write_bytes.tokens / rates->write_bytes : 0;
+}
+
 bool limits_may_read(struct limits *limits, const struct api_limits *rates, uint64_t shard,
                      uint64_t now_ms, bool is_new_call)
 {

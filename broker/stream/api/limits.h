@@ -42,6 +42,11 @@ uint32_t limits_judge(struct limits *limits, const struct api_limits *rates, uin
 void limits_spend(struct limits *limits, const struct api_limits *rates, uint64_t shard,
                   uint64_t now_ms, const struct limits_cost *cost);
 
+/* For writers that cannot leave out records, and wait instead: takes the bytes, of which there may be
+ * none, whatever the bucket has. Returns how long it will then be in debt. */
+uint64_t limits_borrow_write(struct limits *limits, const struct api_limits *rates, uint64_t shard,
+                             uint64_t now_ms, uint64_t bytes);
+
 /* False: over a limit. Counts the call unless it continues one. */
 bool limits_may_read(struct limits *limits, const struct api_limits *rates, uint64_t shard,
                      uint64_t now_ms, bool is_new_call);

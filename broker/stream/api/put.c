@@ -16,16 +16,24 @@ static void recycle(struct pending_put *p)
     p->api->free_puts = p;
 }
 
+void api_count_put(struct api *api, uint64_t shard, uint64_t bytes, uint64_t records,
+                   uint64_t throttled)
+{
+    /* Between the commit and this call the shard may have been dropped. */
+    struct shard *found = shards_find(api->options.shards, shard);
+    if (found != NULL) {
+        found->counters.in_bytes += bytes;
+        found->counters.in_records += records;
+        shard_touch(found);
+        api_record_put(api, shard, bytes, records, throttled);
+    }
+}
+
 static void put_done(struct shard_put *put)
 {
     struct pending_put *p = CONTAINER_OF(put, struct pending_put, put);
-    /* Between the commit and this call the shard may have been dropped. */
-    struct shard *shard = shards_find(p->api->options.shards, p->shard);
-    if (put->status == STATUS_OK && !put->duplicate && shard != NULL) {
-        shard->counters.in_bytes += p->bytes;
-        shard->counters.in_records += p->records;
-        shard_touch(shard);
-        api_record_put(p->api, p->shard, p->bytes, p->records, p->refused_count);
+    if (put->status == STATUS_OK && !put->duplicate) {
+        api_count_put(p->api, p->shard, p->bytes, p->records, p->refused_count);
     }
     if (put->status == STATUS_OK) {
         uint64_t took_us = net_clock_us() - p->came_us;
@@ -172,7 +180,7 @@ static bool may_be_retry(const struct shard *shard, struct bytes batch)
 
 /* ---- quotas ---- */
 
-static struct quota *quota_of_shard(const struct api *api, uint64_t shard)
+struct quota *api_quota_of(const struct api *api, uint64_t shard)
 {
     const struct route_stream *stream = route_stream(api->options.route, (uint32_t)(shard >> 32));
     return stream == NULL ? NULL
@@ -198,6 +206,13 @@ static bool exceeds_quota(struct api *api, struct session_call *call, const stru
     return true;
 }
 
+static const struct hash_range *range_for_ordinals(const struct api *api, const struct shard *shard)
+{
+    const struct route_shard *row =
+        shard_has_ordinals(shard) ? route_shard(api->options.route, shard->id) : NULL;
+    return row == NULL ? NULL : &row->range;
+}
+
 void api_append(struct api *api, struct session_call *call, const struct put_request *request)
 {
     uint64_t id = request->shard;
@@ -211,7 +226,7 @@ void api_append(struct api *api, struct session_call *call, const struct put_req
                    "the record would come before the one it follows");
         return;
     }
-    struct quota *quota = quota_of_shard(api, id);
+    struct quota *quota = api_quota_of(api, id);
     if (quota != NULL && exceeds_quota(api, call, shard, quota)) {
         return;
     }
@@ -231,6 +246,7 @@ void api_append(struct api *api, struct session_call *call, const struct put_req
     p->put.done = put_done;
     p->put.encrypt = request->encrypt;
     p->put.checked = false;
+    p->put.range = range_for_ordinals(api, shard);
     p->put.third_ms = api_third_copy_ms(api, id);
     p->refused_count = p->hold_ms = 0;
     struct limits_cost cost = {0};

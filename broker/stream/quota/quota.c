@@ -139,7 +139,7 @@ struct quota *quotas_of_topic(struct quotas *all, const Weir__TopicRow *row)
 /* ---- writes ---- */
 
 /* A raised quota holds at once, without a new verdict. */
-static bool is_full(const struct quota *quota)
+bool quota_is_full(const struct quota *quota)
 {
     return quota->stored_bytes != 0 && quota->stored_bytes <= quota->full_at;
 }
@@ -162,14 +162,14 @@ bool quota_has_room(struct quota *quota, uint64_t now_ms)
         return true;
     }
     pay(quota, now_ms);
-    return !is_full(quota) &&
+    return !quota_is_full(quota) &&
            (quota->write_bytes == 0 || quota->owed_bytes < (double)quota->write_bytes);
 }
 
 enum status quota_reject(struct quota *quota, struct error *error)
 {
     quota->rejected++;
-    if (is_full(quota)) {
+    if (quota_is_full(quota)) {
         return error_set(error, STATUS_THROTTLED,
                          "Team %s has reached its quota of %" PRIu64
                          " stored bytes. Consume or delete data, or ask the operator to raise it.",
@@ -180,6 +180,11 @@ enum status quota_reject(struct quota *quota, struct error *error)
                      "Team %s exceeds its quota of %" PRIu64
                      " bytes a second. Slow down, or ask the operator to raise it.",
                      quota->name, quota->write_bytes);
+}
+
+void quota_note_waiting(struct quota *quota)
+{
+    quota->is_throttled = true;
 }
 
 void quota_spend(struct quota *quota, uint64_t bytes)

@@ -38,6 +38,10 @@ struct quota *quotas_of_topic(struct quotas *all, const Weir__TopicRow *row);
 bool quota_has_room(struct quota *quota, uint64_t now_ms);
 /* Counts a write that has found no room, and says why. Returns THROTTLED. */
 enum status quota_reject(struct quota *quota, struct error *error);
+/* Whether the lack of room is one of stored bytes, which waiting does not end. */
+bool quota_is_full(const struct quota *quota);
+/* A write still waits for room, so this loop could use a larger share. */
+void quota_note_waiting(struct quota *quota);
 /* After quota_has_room(). `quota` may be NULL. */
 void quota_spend(struct quota *quota, uint64_t bytes);
 

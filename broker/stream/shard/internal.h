@@ -8,6 +8,7 @@
  *     put.c             batches of producers
  *     ordinals.c        what the next batch continues, and places that are known
  *     lookup.c          searches by ordinal, create time and epoch
+ *     readers.c         who waits for a commit
  *     receive.c         appends, answers, fences and grants
  *     resign.c          leaders that cannot go on
  *     move.c            learners, leaders that hand over, installed copies
@@ -185,12 +186,14 @@ void puts_committed(struct shard *shard, uint64_t end);
 /* Answers those below `end`; all voters have what lies below `copied`. */
 void puts_acknowledge(struct shard *shard, uint64_t end, uint64_t copied);
 void puts_fail(struct shard *shard, enum status status);
-void readers_wake(struct shard *shard, uint64_t commit, enum status status);
 /* EPOCH_START of the epoch that we were granted. */
 void shard_start_epoch(struct shard *shard, uint32_t epoch);
 
 /* SEAL, as the core asked for it. */
 void shard_append_seal(struct shard *shard, uint32_t epoch);
+
+/* readers.c */
+void readers_wake(struct shard *shard, uint64_t commit, enum status status);
 
 /* resign.c: at STEP_DOWN, and after each step. */
 void resign_stepped_down(struct shard *shard, uint32_t epoch);

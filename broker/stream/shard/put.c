@@ -9,6 +9,7 @@
 #include "broker/stream/shard/internal.h"
 #include "broker/stream/shard/spill.h"
 #include "broker/stream/shard/token_table.h"
+#include "proto/wire/kpl.h"
 
 static uint64_t append_time(const struct shard *shard)
 {
@@ -98,6 +99,10 @@ NODISCARD static enum status check_header(struct bytes batch, struct batch_heade
     if (h->flags != 0 || h->key_id != 0) {
         return error_set(error, STATUS_UNSUPPORTED, "a producer may not send encrypted batches");
     }
+    if (h->codec == CODEC_KAFKA) {
+        return error_set(error, STATUS_UNSUPPORTED, "codec %u is only for Kafka's protocol",
+                         (unsigned)h->codec);
+    }
     return STATUS_OK;
 }
 
@@ -131,6 +136,34 @@ NODISCARD static enum status check_payload(struct coder *coder, const struct bat
         put->records = records;
     }
     return status;
+}
+
+/* Kafka's readers get the records in a KPL aggregate that belong into the shard, and each has an
+ * ordinal. So this rule is a part of the log's format. */
+NODISCARD static enum status count_user_records(struct shard_put *put, struct error *error)
+{
+    struct bytes records = put->records;
+    struct record record;
+    struct kpl_view aggregate;
+    put->ordinals = 0;
+    while (records.size > 0 && record_next(&records, &record) == STATUS_OK) {
+        enum status status = kpl_open(record.data, &aggregate);
+        if (status == STATUS_INVALID) {
+            put->ordinals++;
+            continue;
+        }
+        if (status != STATUS_OK) {
+            return error_set(error, status, "%s", status_text(status));
+        }
+        for (struct kpl_record user; put->range != NULL && kpl_next(&aggregate, &user);) {
+            put->ordinals += kpl_in_range(&user, *put->range);
+        }
+        kpl_release(&aggregate);
+        if (put->range == NULL) {
+            return error_set(error, STATUS_BUSY, "the shard's hash keys are not known yet; retry");
+        }
+    }
+    return STATUS_OK;
 }
 
 enum status shard_find_original(const struct shard *shard, const struct batch_header *h,
@@ -175,8 +208,11 @@ NODISCARD static enum status check_producer(struct shard *shard, const struct ba
                      status_text(status));
 }
 
-static void answer_duplicate(struct shard *shard, struct token_batch known, struct shard_put *put)
+static void answer_duplicate(struct shard *shard, const struct batch_header *h,
+                             struct token_batch known, struct shard_put *put)
 {
+    put->ordinal =
+        h->codec == CODEC_KAFKA ? producer_table_original(shard->producers, h).ordinal : 0;
     put->base_offset = known.base;
     put->end = known.base + known.count;
     if (known.base < shard->lineage_base) { /* it keeps the number that it was given */
@@ -292,20 +328,21 @@ NODISCARD static enum status seal(struct shard *shard, bool must, struct batch_h
 }
 
 NODISCARD static enum status append(struct shard *shard, const struct replica_slot *slot,
-                                    struct bytes batch, struct shard_put *put, struct error *error)
+                                    const uint8_t *given, struct bytes payload,
+                                    struct shard_put *put, struct error *error)
 {
-    enum status status = shard_log_admit(shard->log, batch.size + BATCH_SEAL_BYTES);
+    enum status status =
+        shard_log_admit(shard->log, BATCH_HEADER_BYTES + payload.size + BATCH_SEAL_BYTES);
     if (status != STATUS_OK) {
         return error_set(error, status, "broker-%u: %s", shard->set->broker, status_text(status));
     }
     uint8_t head[BATCH_HEADER_BYTES];
-    memcpy(head, batch.data, sizeof(head));
+    memcpy(head, given, sizeof(head));
     struct batch_slot fields = slot_of(shard, slot);
     fields.ordinals = put->ordinals;
     fields.created_ms = put->has_created_ms ? put->created_ms : fields.append_ms;
     struct batch_header h;
     batch_assign(head, &fields, &h);
-    struct bytes payload = bytes_of(batch.data + sizeof(head), batch.size - sizeof(head));
     status = seal(shard, put->encrypt, &h, &payload, head, error);
     if (status != STATUS_OK) {
         return status;
@@ -348,39 +385,56 @@ NODISCARD static enum status check_open(const struct shard *shard, struct error 
     return STATUS_OK;
 }
 
+/* OK: append it. EXISTS: it is a retry, and has been taken care of. */
+NODISCARD static enum status admit(struct shard *shard, const struct batch_header *h,
+                                   struct shard_put *put, struct error *error)
+{
+    put->shard = shard;
+    put->generation = shard->generation;
+    put->count = put->ordinals = h->count;
+    put->records = (struct bytes){0};
+    struct token_batch original;
+    enum status status = check_producer(shard, h, &original, error);
+    if (status == STATUS_EXISTS) {
+        answer_duplicate(shard, h, original, put);
+    }
+    return status == STATUS_OK ? check_open(shard, error) : status;
+}
+
 enum status shard_put(struct shard *shard, struct bytes batch, struct shard_put *put,
                       struct error *error)
 {
     struct replica_slot slot;
-    enum status status = check_leader(shard, &slot, error);
-    if (status != STATUS_OK) {
-        return status;
-    }
     struct batch_header h;
-    status = check_header(batch, &h, error);
+    enum status status = check_leader(shard, &slot, error);
+    status = status == STATUS_OK ? check_header(batch, &h, error) : status;
+    status = status == STATUS_OK ? admit(shard, &h, put, error) : status;
     if (status != STATUS_OK) {
-        return status;
-    }
-    put->shard = shard;
-    put->generation = shard->generation;
-    put->count = put->ordinals = h.count;
-    put->records = (struct bytes){0};
-    struct token_batch original;
-    status = check_producer(shard, &h, &original, error);
-    if (status == STATUS_EXISTS) {
-        answer_duplicate(shard, original, put);
-        return STATUS_OK;
-    }
-    if (status == STATUS_OK) {
-        status = check_open(shard, error);
-    }
-    if (status != STATUS_OK) {
-        return status;
+        return status == STATUS_EXISTS ? STATUS_OK : status;
     }
     struct bytes payload =
         bytes_of(batch.data + BATCH_HEADER_BYTES, batch.size - BATCH_HEADER_BYTES);
     status = check_payload(&shard->set->coder, &h, payload, put, error);
-    return status == STATUS_OK ? append(shard, &slot, batch, put, error) : status;
+    if (status == STATUS_OK && shard_has_ordinals(shard)) {
+        status = count_user_records(put, error);
+    }
+    return status == STATUS_OK ? append(shard, &slot, batch.data, payload, put, error) : status;
+}
+
+enum status shard_put_kafka(struct shard *shard, const struct batch_header *h, struct bytes payload,
+                            struct shard_put *put, struct error *error)
+{
+    CHECK(h->codec == CODEC_KAFKA && h->payload_bytes == payload.size && shard_has_ordinals(shard));
+    struct replica_slot slot;
+    enum status status = check_leader(shard, &slot, error);
+    status = status == STATUS_OK ? admit(shard, h, put, error) : status;
+    if (status != STATUS_OK) {
+        return status == STATUS_EXISTS ? STATUS_OK : status;
+    }
+    uint8_t head[BATCH_HEADER_BYTES];
+    struct batch_header encoded = *h;
+    batch_header_encode(&encoded, head);
+    return append(shard, &slot, head, payload, put, error);
 }
 
 uint32_t shard_has(const struct shard *shard, const struct batch_header *h)
@@ -500,55 +554,5 @@ void shard_start_epoch(struct shard *shard, uint32_t epoch)
     if (status == STATUS_NO_MEMORY) {
         trace(TRACE_WARNING, "shards", "shard %s: EPOCH_START of %u: %s", SHARD_NAME(shard->id),
               epoch, status_text(status));
-    }
-}
-
-/* ---- readers ---- */
-
-void readers_wake(struct shard *shard, uint64_t commit, enum status status)
-{
-    LIST_FOR_EACH_SAFE (node, &shard->readers) {
-        struct shard_reader *reader = CONTAINER_OF(node, struct shard_reader, node);
-        if (reader->offset < commit) {
-            list_remove(&reader->node);
-            shard->reader_count--;
-            reader->status = status;
-            reader->shard = NULL;
-            list_push(&shard->set->woken, &reader->node);
-            shards_schedule(shard->set);
-        }
-    }
-}
-
-enum status shard_wait(struct shard *shard, struct shard_reader *reader)
-{
-    CHECK(reader->offset >= shard->commit);
-    CHECK(!shard->sealed);
-    if (shard->reader_count >= SHARD_READERS_MAX) {
-        return STATUS_BUSY;
-    }
-    if (shard->set->closing) {
-        return STATUS_CLOSING;
-    }
-    if (shard->set->out) {
-        return STATUS_NOT_LEADER; /* nothing new comes here */
-    }
-    reader->shard = shard;
-    reader->pending = true;
-    list_push(&shard->readers, &reader->node);
-    shard->reader_count++;
-    return STATUS_OK;
-}
-
-void shard_wait_cancel(struct shard_reader *reader)
-{
-    if (!reader->pending) {
-        return;
-    }
-    list_remove(&reader->node);
-    reader->pending = false;
-    if (reader->shard != NULL) { /* else the next turn would have woken it */
-        reader->shard->reader_count--;
-        reader->shard = NULL;
     }
 }

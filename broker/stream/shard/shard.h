@@ -421,11 +421,13 @@ struct shard_put {
     uint32_t keeper;            /* in: a broker that has the batch in struct kept; 0: none */
     uint32_t third_ms;          /* in: once committed it waits so long at most for its last copy */
     uint32_t ordinals;          /* its user records, if shard_has_ordinals() */
-    bool has_created_ms;        /* in: else their create time is the append time */
-    uint64_t created_ms;        /* in: the greatest of their create times, at most INT64_MAX */
-    uint64_t ordinal;           /* of the first of them */
-    uint32_t pace_ms;           /* once done: the producer should send nothing for so long */
-    bool duplicate; /* it was in the log already; base_offset is the original's, append_ms 0 */
+    /* In: the shard's hash keys, by which those are counted. NULL: not known. */
+    const struct hash_range *range;
+    bool has_created_ms; /* in: else their create time is the append time */
+    uint64_t created_ms; /* in: the greatest of their create times, at most INT64_MAX */
+    uint64_t ordinal;    /* of the first of them */
+    uint32_t pace_ms;    /* once done: the producer should send nothing for so long */
+    bool duplicate;      /* it was in the log already; base_offset is the original's, append_ms 0 */
     enum status status;
     /* OK: committed. UNCERTAIN: leadership was lost, it may or may not survive. NOT_FOUND: the
      * shard was deleted. CLOSING. */
@@ -443,6 +445,12 @@ struct shard_put {
  *     OUT_OF_ORDER, PRODUCER_FENCED, UNKNOWN_PRODUCER    docs/internals/replication.md, "Retries" */
 NODISCARD enum status shard_put(struct shard *shard, struct bytes batch, struct shard_put *put,
                                 struct error *error);
+
+/* The same for a verified batch with CODEC_KAFKA, if shard_has_ordinals(). Each of its records is one
+ * user record. */
+NODISCARD enum status shard_put_kafka(struct shard *shard, const struct batch_header *h,
+                                      struct bytes payload, struct shard_put *put,
+                                      struct error *error);
 
 /* Whether the batch is a retry. OK: it is new. EXISTS: *out is its original. BUSY: that is not known
  * yet; ask again. Other errors as of producer_table_check(). */

@@ -423,6 +423,7 @@ void world_elect(struct world *w, uint32_t leader, uint32_t epoch)
     world_settle(w);
     const struct shard_grant grant = {.epoch = epoch,
                                       .generation = 0,
+                                      .has_ordinals = w->has_ordinals,
                                       .replica = {.broker = leader, .disk_gen = 1},
                                       .boot = boot_of(w, leader),
                                       .config = w->config};

@@ -1,0 +1,78 @@
+/* Produce and InitProducerId. Private.
+ *
+ *     produce.c     the part, and a Produce request's partitions
+ *     check.c       which batches a topic takes, and Kafka's errors
+ *     pipeline.c    the way of a connection's batches to their leaders' loops, and back
+ *     ids.c         InitProducerId */
+#pragma once
+
+#include "broker/kafka/part.h"
+#include "broker/stream/api/ordered.h"
+#include "lib/kafka_batch/kafka_batch.h"
+
+/* A loop's state. */
+struct producers {
+    struct kafka_coder coder;
+    uint64_t next_id, end_id; /* what is left of a block of producer IDs */
+    uint64_t block_ms;        /* when it came */
+};
+
+static inline struct producers *producers_of(const struct kafka *k)
+{
+    return k->state[KAFKA_PART_PRODUCE];
+}
+
+/* ---- check.c: pure ---- */
+
+struct produce_rules {
+    const Weir__KafkaTopic *topic;
+    int16_t version; /* of the request */
+    uint64_t wall_ms;
+};
+
+/* Verifies the batch, and turns it into the payload of *out where it is. *decompressed grows by the
+ * bytes that this may have decompressed. *error has the reason for a refusal. */
+enum kafka_error produce_check(struct kafka_coder *coder, const struct produce_rules *rules,
+                               struct bytes batch, uint64_t *decompressed, struct api_batch *out,
+                               struct error *error);
+/* For the result of an api_batch. */
+enum kafka_error produce_error_of(enum status status, int16_t version);
+
+/* ---- pipeline.c ---- */
+
+/* A verified batch, in its request's arena. */
+struct produce_batch {
+    struct api_batch put;
+    struct kafka_produce_partition_result *result;
+    struct produce_batch *next;  /* of its shipment */
+    struct shipment *shipment;   /* private */
+    struct partition *partition; /* private */
+};
+
+/* A Produce request, in its arena. The caller sets the first three fields. */
+struct production {
+    struct kafka_request *r;
+    /* These come on the connection's loop, in the order of its requests. */
+    void (*on_batch_done)(struct production *p, struct produce_batch *b);
+    void (*on_done)(struct production *p);
+
+    /* Private. */
+    struct list node;
+    struct shipment *shipments;
+    uint32_t unreturned;
+};
+
+/* A connection's, made with its first Produce. NULL when out of memory. */
+struct pipeline *pipeline_of(struct kafka_connection *c);
+void pipeline_free(struct kafka_connection *c);
+void pipeline_abandon(struct kafka_connection *c);
+
+/* The batch has its shard. NO_MEMORY: it is not part of the production. */
+NODISCARD enum status pipeline_add(struct pipeline *pipeline, struct production *p,
+                                   struct produce_batch *b);
+/* Sends all that were added, perhaps none. `on_done` may come before it returns. */
+void pipeline_send(struct pipeline *pipeline, struct production *p);
+
+/* ---- ids.c ---- */
+
+void produce_serve_init_producer_id(struct kafka_request *r);
