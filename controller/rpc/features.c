@@ -1,18 +1,27 @@
 /* A feature that older brokers cannot serve is first used when all brokers know it. From then on
  * older ones cannot register. */
 #include "controller/rpc/internal.h"
+#include "proto/schema/command_version.h"
+
+static bool knows(const struct client *client, enum broker_feature feature)
+{
+    return feature == FEATURE_KAFKA    ? session_commands(client->session) >= COMMAND_VERSION_7
+           : feature == FEATURE_QUEUES ? client->knows_queues
+                                       : client->knows_archive;
+}
 
 enum status brokers_check_feature(const struct controller *c, enum broker_feature feature,
                                   const char *what, struct error *error)
 {
     const Weir__ClusterSettings *settings = watch_settings(c->watch);
-    bool is_used = feature == FEATURE_QUEUES ? settings->has_queues : settings->archive != NULL;
+    bool is_used = feature == FEATURE_KAFKA    ? settings->has_kafka
+                   : feature == FEATURE_QUEUES ? settings->has_queues
+                                               : settings->archive != NULL;
     size_t count = 0;
     const struct db_broker *brokers = watch_brokers(c->watch, &count);
     for (size_t i = 0; i < count && !is_used; i++) {
         const struct client *client = brokers_client(c, brokers[i].id);
-        if (client != NULL &&
-            !(feature == FEATURE_QUEUES ? client->knows_queues : client->knows_archive)) {
+        if (client != NULL && !knows(client, feature)) {
             return error_set(error, STATUS_UNSUPPORTED,
                              "broker-%u runs an older version, which does not know %s: upgrade "
                              "it first",

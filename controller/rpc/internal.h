@@ -115,7 +115,7 @@ NODISCARD enum status hashes_start(struct controller *c);
 void hashes_send(struct controller *c);
 
 /* features.c: the first use of a feature waits for all brokers to know it. `what` names it. */
-enum broker_feature { FEATURE_QUEUES /* and topics */, FEATURE_ARCHIVE };
+enum broker_feature { FEATURE_QUEUES /* and topics */, FEATURE_ARCHIVE, FEATURE_KAFKA };
 NODISCARD enum status brokers_check_feature(const struct controller *c, enum broker_feature feature,
                                             const char *what, struct error *error);
 

@@ -54,12 +54,8 @@ static bool prepare_kafka(const struct controller *c, struct session_call *call,
         (in->action == WEIR__KAFKA_CHANGE__ACTION__OFF && in->n_set + in->n_remove > 0)) {
         status = error_set(&error, STATUS_INVALID,
                            "Only a stream that is switched on has Kafka settings.");
-    } else if (!watch_settings(c->watch)->has_kafka &&
-               !servers_have_reached(c, COMMAND_VERSION_7)) {
-        status = error_set(
-            &error, STATUS_UNSUPPORTED,
-            "a broker or controller runs 1.1 or older, which does not know Kafka topics, or has "
-            "yet to report its version: see weirctl upgrade check");
+    } else if (status == STATUS_OK) {
+        status = brokers_check_feature(c, FEATURE_KAFKA, "Kafka topics", &error);
     }
     free(in->id.data);
     in->id = (ProtobufCBinaryData){.data = malloc(TOPIC_ID_BYTES), .len = TOPIC_ID_BYTES};

@@ -32,6 +32,11 @@ static struct access_caller access_caller_of(struct kafka_request *r)
     return caller;
 }
 
+const char *kafka_principal(const struct kafka_request *r)
+{
+    return caller_of(r->connection)->identity.signer.principal;
+}
+
 /* A zero byte must not shorten a name to another, which may be allowed. */
 static const char *text_of(struct bytes name, char out[NAME_BYTES])
 {

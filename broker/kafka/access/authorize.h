@@ -52,6 +52,9 @@ bool kafka_probe_stream(struct kafka_request *r, enum access_rule rule,
                         const struct route_stream *stream);
 bool kafka_probe_group(struct kafka_request *r, enum access_rule rule, struct bytes group);
 
+/* Who the caller is, for the controllers' events. It lives until the connection logs in again. */
+const char *kafka_principal(const struct kafka_request *r);
+
 /* Why the last refusal was made, in the request's arena; NULL: there was none. */
 static inline const char *kafka_refusal(const struct kafka_request *r)
 {

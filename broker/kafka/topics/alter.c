@@ -1,0 +1,142 @@
+/* IncrementalAlterConfigs. A topic's changes are made together or not at all. */
+#include "broker/kafka/topics/private.h"
+
+enum operation { OPERATION_SET, OPERATION_DELETE, OPERATION_APPEND, OPERATION_SUBTRACT };
+
+/* Adds the items of `list` that neither `but` nor `out` has. `out` has room for all. */
+static void add_items(char *out, const char *list, const char *but)
+{
+    for (struct bytes rest = bytes_of_string(list); rest.size > 0;) {
+        const struct bytes item = kafka_list_take(&rest);
+        if (item.size > 0 && !kafka_list_has(but, item) && !kafka_list_has(out, item)) {
+            char *end = out + strlen(out);
+            if (end > out) {
+                *end++ = ',';
+            }
+            memcpy(end, item.data, item.size);
+            end[item.size] = '\0';
+        }
+    }
+}
+
+/* The list after an APPEND or SUBTRACT. NULL: it is no list, or the value is too long. */
+static const char *edit_list(struct kafka_request *r, const struct route_stream *stream,
+                             const struct kafka_altered_config *in)
+{
+    const struct kafka_setting *setting = kafka_setting_find(bytes_of_string(in->name));
+    if (setting == NULL || setting->type != KAFKA_SETTING_LIST ||
+        strlen(in->value) > KAFKA_SETTING_VALUE_MAX) {
+        return NULL;
+    }
+    const char *before =
+        setting_shown(r, setting, stream->attributes, stream->retention_hours, &(int8_t){0});
+    char *after =
+        before == NULL ? NULL : arena_take(&r->arena, strlen(before) + strlen(in->value) + 2);
+    if (after != NULL) {
+        bool appends = in->config_operation == OPERATION_APPEND;
+        add_items(after, before, appends ? "" : in->value);
+        add_items(after, appends ? in->value : "", "");
+    }
+    return after;
+}
+
+/* Returns the first one that cannot be expressed, or NULL. */
+static const struct kafka_altered_config *read_settings(struct kafka_request *r,
+                                                        const struct route_stream *stream,
+                                                        const struct kafka_alter_resource *in,
+                                                        Weir__KafkaChange *out)
+{
+    for (uint32_t i = 0; i < in->configs.count; i++) {
+        const struct kafka_altered_config *config = &in->configs.at[i];
+        int operation = (uint8_t)config->config_operation;
+        const char *value = operation == OPERATION_DELETE ? NULL : config->value;
+        if (value != NULL && operation != OPERATION_SET) {
+            value = operation <= OPERATION_SUBTRACT ? edit_list(r, stream, config) : NULL;
+        }
+        if (value == NULL && operation != OPERATION_DELETE) {
+            return config;
+        }
+        change_add_setting(out, config->name, value);
+    }
+    return NULL;
+}
+
+static bool is_allowed(struct kafka_request *r, struct change *change,
+                       const struct route_stream *stream, const Weir__KafkaChange *settings)
+{
+    static const struct {
+        enum kafka_need need;
+        enum access_rule rule;
+    } rules[] = {{KAFKA_NEEDS_MODE, ACCESS_kinesis_UpdateStreamMode},
+                 {KAFKA_NEEDS_RECORD_SIZE, ACCESS_kinesis_UpdateMaxRecordSize},
+                 {KAFKA_NEEDS_LONGER, ACCESS_kinesis_IncreaseStreamRetentionPeriod},
+                 {KAFKA_NEEDS_SHORTER, ACCESS_kinesis_DecreaseStreamRetentionPeriod}};
+    unsigned needs = kafka_change_needs(stream->attributes, stream->retention_hours, settings);
+    for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++) {
+        if ((needs & rules[i].need) != 0 &&
+            !change_is_allowed(r, change, kafka_authorize_stream(r, rules[i].rule, stream))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void prepare(struct kafka_request *r, struct change *change,
+                    const struct kafka_alter_resource *in)
+{
+    if (in->resource_type != RESOURCE_TOPIC) {
+        (void)change_report(
+            r, change, KAFKA_INVALID_REQUEST,
+            "Only topics have settings that a client can change. Brokers read theirs from a file.");
+        return;
+    }
+    const struct bytes name = bytes_of_string(in->resource_name);
+    const struct route_stream *stream = route_topic_by_name(r->kafka->broker->route, name);
+    if (stream == NULL) {
+        (void)change_is_allowed(r, change,
+                                kafka_shows_name(r, name) ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION
+                                                          : KAFKA_TOPIC_AUTHORIZATION_FAILED);
+        return;
+    }
+    Weir__KafkaChange *settings = change_new_settings(r, in->configs.count);
+    const struct kafka_altered_config *bad =
+        settings == NULL ? NULL : read_settings(r, stream, in, settings);
+    struct error error;
+    if (settings == NULL || !is_allowed(r, change, stream, settings)) {
+        return;
+    }
+    if (bad != NULL) {
+        (void)change_report(
+            r, change, bad->value == NULL ? KAFKA_INVALID_REQUEST : KAFKA_INVALID_CONFIG,
+            "Cannot change %.100s: a setting is set to a value or deleted, and only a list is appended to or subtracted from.",
+            bad->name);
+    } else if (kafka_change_check(settings, &error) != STATUS_OK) {
+        (void)change_report(r, change, KAFKA_INVALID_CONFIG, "%s", error.text);
+    } else {
+        Weir__StreamControl *control = change_control(r, change, stream);
+        control->kind_case = WEIR__STREAM_CONTROL__KIND_KAFKA;
+        control->kafka = settings;
+    }
+}
+
+void serve_alter_configs(struct kafka_request *r)
+{
+    const struct kafka_incremental_alter_configs_request *in = &r->in.incremental_alter_configs;
+    struct kafka_incremental_alter_configs_response *out = &r->out.incremental_alter_configs;
+    enum { TIMEOUT_MS = 20 * 1000 }; /* the request has none; clients give up after 30 s */
+    (void)KAFKA_LIST(&r->arena, out->responses, alter_resource_result, in->resources.count);
+    struct changes *all = changes_new(r, in->resources.count, TIMEOUT_MS);
+    if (all == NULL) {
+        return;
+    }
+    for (uint32_t i = 0; i < all->count; i++) {
+        struct kafka_alter_resource_result *result = &out->responses.at[i];
+        result->resource_type = in->resources.at[i].resource_type;
+        result->resource_name = in->resources.at[i].resource_name;
+        all->at[i] = (struct change){.name = result->resource_name,
+                                     .error_code = &result->error_code,
+                                     .error_message = &result->error_message};
+        prepare(r, &all->at[i], &in->resources.at[i]);
+    }
+    changes_run(r, in->validate_only, kafka_respond);
+}
