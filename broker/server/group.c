@@ -275,7 +275,8 @@ static enum status authorize_batches(void *context, const struct session_call *c
                                      struct error *error)
 {
     return judge_batches(&((const struct group *)context)->judge, call, shard,
-                         (struct access_batches){pieces, piece_count, 0}, error);
+                         (struct access_batches){.pieces = pieces, .piece_count = piece_count},
+                         error);
 }
 
 static void on_key_timer(struct net_timer *timer)

@@ -5,6 +5,7 @@
 #include "base/cleanup.h"
 #include "base/gaps.h"
 #include "base/tick.h"
+#include "broker/stream/api/partition.h"
 #include "broker/stream/shard/archive.h"
 #include "broker/stream/shard/due.h"
 #include "proto/schema/balance.pb-c.h"
@@ -274,6 +275,10 @@ static void add_sizes(struct loads *l, struct traffic *t)
         t->gap_values += out->n_gaps;
         out->bytes = shard_log_segment_bytes(shard->log);
         out->written_ms = shard->record_ms != 0 ? shard->record_ms : shard->last_ms;
+        struct partition_bounds bounds = {0};
+        out->has_ordinals = api_partition_bounds(l->api, shard, &bounds);
+        out->first_ordinal = bounds.first;
+        out->next_ordinal = bounds.next;
         add_arrivals(l, t, shard, out);
         t->sizes[t->message.n_sizes++] = out;
         if (t->message.n_sizes == LOADS_IN_MESSAGE ||

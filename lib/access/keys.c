@@ -251,7 +251,10 @@ enum access_verdict access_decide_batches(const struct access_caller *caller,
                                           struct access_batches batches, char *why)
 {
     struct decision d = begin(caller, resource, why);
-    uint32_t decided = 0;
+    uint32_t decided = batches.key_id;
+    if (decided != 0) {
+        require(&d, record_key(resource->stream, decided));
+    }
     for (uint32_t i = 0; i < batches.piece_count; i++) {
         struct bytes rest = batches.pieces[i];
         struct batch_header h;

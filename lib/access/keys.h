@@ -25,6 +25,7 @@ struct access_batches {
     const struct bytes *pieces;
     uint32_t piece_count;
     uint64_t since_ms; /* the caller does not get those that arrived earlier */
+    uint32_t key_id;   /* of further ones that are not at hand; 0: none */
 };
 /* `resource` is their stream or a consumer of it. Only needed if that has former_keys. */
 NODISCARD enum access_verdict access_decide_batches(const struct access_caller *caller,

@@ -82,6 +82,9 @@ static inline uint32_t kafka_payload_data_bytes(struct bytes payload)
     return payload.size < KAFKA_BATCH_HEADER_BYTES ? 0 : get_u32(payload.data + 4);
 }
 
+/* The greatest time of its records, as Kafka's readers see it. */
+int64_t kafka_payload_greatest_ms(const struct batch_header *h, struct bytes payload);
+
 /* Appends the batch for a Fetch, with its offset, h->epoch and perhaps h->append_ms.
  * CORRUPT, NO_MEMORY: `out` is as before. */
 NODISCARD enum status kafka_payload_copy(const struct batch_header *h, struct bytes payload,
@@ -143,6 +146,9 @@ NODISCARD enum status kafka_builder_add(struct kafka_builder *b, struct bytes ke
 
 /* Completes the header. Without records nothing is written. */
 void kafka_builder_finish(struct kafka_builder *b);
+
+/* Of a whole batch that one of these functions has appended. */
+size_t kafka_batch_size(const uint8_t *at);
 
 /* Appends a batch without records that ends at `end_offset`, which is above `base_offset`. It covers
  * the last 2^31 - 1 of these offsets at most. NO_MEMORY. */

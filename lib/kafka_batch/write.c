@@ -24,6 +24,15 @@ void kafka_payload_make(const struct kafka_batch *batch, bool uses_append_time, 
     }
 }
 
+int64_t kafka_payload_greatest_ms(const struct batch_header *h, struct bytes payload)
+{
+    if (payload.size < KAFKA_BATCH_HEADER_BYTES) {
+        return -1;
+    }
+    bool uses_append_time = (get_be16(payload.data + AT_ATTRIBUTES) & ATTRIBUTE_APPEND_TIME) != 0;
+    return (int64_t)(uses_append_time ? h->append_ms : get_be64(payload.data + AT_MAX_TIME));
+}
+
 enum status kafka_payload_copy(const struct batch_header *h, struct bytes payload,
                                uint64_t base_offset, struct buf *out)
 {
@@ -46,6 +55,11 @@ enum status kafka_payload_copy(const struct batch_header *h, struct bytes payloa
 }
 
 /* ---- building ---- */
+
+size_t kafka_batch_size(const uint8_t *at)
+{
+    return AT_LEADER_EPOCH + (size_t)get_be32(at + AT_LENGTH);
+}
 
 static uint64_t length_of(struct bytes nullable)
 {

@@ -122,7 +122,8 @@ enum status records_take(struct gateway_request *r, struct records *records,
                          const struct leader_reply *read, uint64_t end, uint64_t *out_last_ms,
                          struct error *error)
 {
-    const struct access_batches batches = {read->pieces, read->piece_count, records->oldest_ms};
+    const struct access_batches batches = {
+        .pieces = read->pieces, .piece_count = read->piece_count, .since_ms = records->oldest_ms};
     enum status status =
         gateway_decide_batches(r, (uint32_t)(records->shard >> 32), batches, error);
     if (status != STATUS_OK) {

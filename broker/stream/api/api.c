@@ -18,6 +18,9 @@ struct api *api_new(const struct api_options *options)
     list_init(&api->reads_queued);
     list_init(&api->reads_paced);
     list_init(&api->subscriptions);
+    list_init(&api->partitions.fetches);
+    list_init(&api->partitions.pausing);
+    list_init(&api->partitions.finished);
     workers_init(&api->workers, options->loop);
     api->limits = limits_new();
     api->loads = loads_new();
@@ -37,6 +40,7 @@ void api_close(struct api *api)
     api_end_subscriptions(api);
     api_refuse_queued(api);
     workers_close(&api->workers);
+    api_close_partitions(api);
 }
 
 void api_free(struct api *api)
@@ -50,6 +54,7 @@ void api_free(struct api *api)
         free(p);
     }
     api_free_reads(api);
+    idmap_clear(&api->partitions.kept);
     limits_free(api->limits);
     loads_free(api->loads);
     hot_keys_release(&api->hot_keys);
@@ -142,6 +147,8 @@ bool api_called(struct api *api, struct session_call *call)
         api_subscribe_credit(api, call);
     } else if (call->method == RPC_RESOLVE) {
         api_resolve(api, call);
+    } else if (call->method == RPC_LOCATE) {
+        api_locate(api, call);
     } else if (call->method == RPC_PRODUCER_MARK) {
         api_producer_mark(api, call);
     } else if (call->method == RPC_SHARD_STATUS) {

@@ -1,6 +1,7 @@
 /* What the operations share. Private. */
 #pragma once
 
+#include "base/idmap.h"
 #include "broker/stream/api/api.h"
 #include "broker/stream/api/hot_keys.h"
 #include "broker/stream/api/limits.h"
@@ -9,6 +10,8 @@
 #include "broker/stream/api/workers.h"
 #include "broker/stream/history/history.h"
 #include "broker/stream/shard/due.h"
+#include "broker/stream/shard/ordinals.h"
+#include "lib/kafka_batch/kafka_batch.h"
 #include "proto/codec/codec.h"
 #include "proto/schema/data.pb-c.h"
 
@@ -57,6 +60,18 @@ struct pending_put {
 
 struct pending_read;
 
+/* Of Kafka's readers (partition.h). */
+struct api_partitions {
+    struct list fetches, pausing; /* of api_fetch and of partition_read */
+    uint32_t read_count;          /* of fetch_read */
+    struct idmap kept;            /* those whose Fetch has ended */
+    struct list finished;         /* those of them that have their result */
+    size_t finished_bytes;
+    struct net_timer timer;
+    struct shard_lookup first; /* one at a time, in the background */
+    uint64_t first_due_ms;     /* of the next; UINT64_MAX while one is under way */
+};
+
 struct api {
     struct api_options options;
     bool closing;
@@ -75,6 +90,7 @@ struct api {
     struct list subscriptions;
     uint32_t subscription_count;
     struct workers workers;
+    struct api_partitions partitions;
 
     struct histogram committed; /* puts, from their coming to their commit */
     struct limits *limits;
@@ -160,6 +176,7 @@ void api_put(struct api *api, struct session_call *call);
 void api_read(struct api *api, struct session_call *call);
 void api_archive_tell(struct api *api, struct session_call *call);
 void api_resolve(struct api *api, struct session_call *call);
+void api_locate(struct api *api, struct session_call *call);
 void api_producer_mark(struct api *api, struct session_call *call);
 void api_shard_status(struct api *api, struct session_call *call);
 
@@ -169,6 +186,7 @@ void api_end_subscriptions(struct api *api);
 
 void api_refuse_queued(struct api *api);
 void api_free_reads(struct api *api);
+void api_close_partitions(struct api *api);
 
 /* When a call that waits for records was last authorized. */
 struct api_grant {

@@ -243,6 +243,13 @@ void limits_spend_read(struct limits *limits, const struct api_limits *rates, ui
     }
 }
 
+uint64_t limits_read_debt_ms(struct limits *limits, const struct api_limits *rates, uint64_t shard,
+                             uint64_t now_ms, uint64_t bytes)
+{
+    const struct entry *e = rates->read_bytes == 0 ? NULL : find(limits, rates, shard, now_ms);
+    return e == NULL ? 0 : debt_ms(&e->read_bytes, rates->read_bytes, bytes);
+}
+
 bool limits_may_iterate(struct limits *limits, const struct api_limits *rates, uint64_t shard,
                         uint64_t now_ms)
 {

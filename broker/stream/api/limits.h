@@ -52,6 +52,9 @@ bool limits_may_read(struct limits *limits, const struct api_limits *rates, uint
                      uint64_t now_ms, bool is_new_call);
 void limits_spend_read(struct limits *limits, const struct api_limits *rates, uint64_t shard,
                        uint64_t now_ms, uint64_t bytes);
+/* For how long the shard would be in debt after a read of so many bytes. Nothing is spent. */
+uint64_t limits_read_debt_ms(struct limits *limits, const struct api_limits *rates, uint64_t shard,
+                             uint64_t now_ms, uint64_t bytes);
 /* One GetShardIterator. */
 bool limits_may_iterate(struct limits *limits, const struct api_limits *rates, uint64_t shard,
                         uint64_t now_ms);

@@ -5,6 +5,7 @@
 
 #include "base/minmax.h"
 #include "broker/stream/api/internal.h"
+#include "broker/stream/api/partition.h"
 #include "broker/stream/quota/quota.h"
 #include "broker/stream/shard/ordinals.h"
 
@@ -164,7 +165,8 @@ NODISCARD static enum status try_append(struct api *api, struct api_batch *b, bo
     if (status != STATUS_OK) {
         return status;
     }
-    b->first_ordinal = shard_first_ordinal(shard);
+    struct partition_bounds bounds;
+    b->first_ordinal = api_partition_bounds(api, shard, &bounds) ? bounds.first : 0;
     b->put = (struct shard_put){.encrypt = b->encrypt,
                                 .created_ms = b->created_ms,
                                 .has_created_ms = b->has_created_ms,

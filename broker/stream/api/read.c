@@ -466,6 +466,17 @@ static void read_records(struct api *api, struct session_call *call, struct shar
     }
 }
 
+void api_read_wish(struct api *api, struct session_call *call, struct shard *shard,
+                   const struct wish *wish)
+{
+    CHECK(wish->offset < shard->commit);
+    if (wish->offset < shard->log_start) {
+        api_read_trimmed(api, call, shard, wish);
+    } else {
+        read_records(api, call, shard, wish);
+    }
+}
+
 /* Consumers subscribe at the Kinesis interface of a broker, which speaks for them. Anybody else
  * could take their places, and fill the memory with places of consumers that there are not. */
 static bool speaks_for_consumers(const struct session_call *call)

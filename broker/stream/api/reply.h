@@ -60,6 +60,10 @@ void api_reply_batches(struct api *api, struct session_call *call, struct shard 
 NODISCARD enum status api_convert(struct api *api, struct shard *shard, const struct wish *wish,
                                   struct read_result *result);
 
+/* read.c: answers a read below the commit, now or later. It checks no limit. */
+void api_read_wish(struct api *api, struct session_call *call, struct shard *shard,
+                   const struct wish *wish);
+
 /* archived.c: answers a read below the log start, now or later. */
 void api_read_trimmed(struct api *api, struct session_call *call, struct shard *shard,
                       const struct wish *wish);

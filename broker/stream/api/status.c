@@ -4,6 +4,7 @@
 
 #include "base/gaps.h"
 #include "broker/stream/api/internal.h"
+#include "broker/stream/api/partition.h"
 #include "broker/stream/shard/archive.h"
 
 enum { GAP_VALUES_IN_REPLY = GAPS_VALUES_MIN * API_STATUS_SHARDS_MAX };
@@ -81,7 +82,7 @@ static uint64_t newest_ms(const struct shard *shard)
                : shard->last_ms;
 }
 
-static void fill(const struct api *api, struct status_row *row, const struct shard *shard)
+static void fill(struct api *api, struct status_row *row, struct shard *shard)
 {
     struct replica_view view;
     replica_view(shard->replica, &view);
@@ -99,6 +100,10 @@ static void fill(const struct api *api, struct status_row *row, const struct sha
     row->message.end = view.last.end;
     row->message.uncertain = view.uncertain;
     row->message.newest_ms = newest_ms(shard);
+    struct partition_bounds bounds = {0};
+    row->message.has_ordinals = api_partition_bounds(api, shard, &bounds);
+    row->message.first_ordinal = bounds.first;
+    row->message.next_ordinal = bounds.next;
     row->message.members = row->members;
     add_metrics(api, row, shard);
     if (view.role == REPLICA_LEADING) {
@@ -117,7 +122,7 @@ static size_t fill_all(struct api *api, const Weir__ShardStatusRequest *request,
     struct shards *set = api->options.shards;
     size_t count = 0;
     for (size_t i = 0; i < request->n_shards && count < capacity; i++) {
-        const struct shard *shard = shards_find(set, request->shards[i]);
+        struct shard *shard = shards_find(set, request->shards[i]);
         if (shard != NULL) {
             fill(api, &rows[count++], shard);
         }

@@ -243,3 +243,18 @@ enum status shard_lookup(struct shard *shard, struct shard_lookup *lookup)
     lookup->status = advance(lookup);
     return lookup->status;
 }
+
+bool shard_topic_first(const struct shard *shard, uint32_t topic_epoch, uint64_t *out)
+{
+    uint32_t before;
+    uint64_t start = find_epoch(shard, topic_epoch, &before).start;
+    if (start < shard->log_start &&
+        (shard_first(shard) < shard->log_start || shard_retention(shard).is_unknown)) {
+        *out = shard_archive_first_ordinal(shard);
+        return true;
+    }
+    const struct shard_places *places = shard->places;
+    *out = shard_first_ordinal(shard);
+    return places != NULL && places->first.offset != UINT64_MAX &&
+           places->first.offset >= max_u64(start, shard->log_start);
+}

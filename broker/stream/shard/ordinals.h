@@ -58,3 +58,6 @@ void shard_note_read(struct shard *shard, const struct batch_header *last);
 
 /* What the last SHARD_LOOKUP_FIRST here found, or 0. The local log has nothing below it. */
 uint64_t shard_first_ordinal(const struct shard *shard);
+/* An ordinal below which the topic has nothing, also in the archive. False: SHARD_LOOKUP_FIRST would
+ * improve it, because none was made or the start has moved. */
+bool shard_topic_first(const struct shard *shard, uint32_t topic_epoch, uint64_t *out);

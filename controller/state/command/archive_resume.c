@@ -49,7 +49,6 @@ static Weir__ResumePoint point_at(const struct archive_tip *tip)
     point.epoch = tip->epoch;
     point.crc = tip->crc;
     point.generation = tip->generation;
-    point.has_ordinals = tip->ordinal_end != 0;
     point.ordinal_end = tip->ordinal_end;
     point.created_max_ms = tip->created_max_ms;
     return point;
