@@ -1,6 +1,6 @@
 add_subdirectory(wire)
 weir_library(broker_kafka
-    SOURCES connection.c kafka.c request.c versions.c
+    SOURCES addresses.c connection.c kafka.c request.c versions.c
     LINK broker_kafka_wire broker_gateway)
 
 add_library(broker_kafka_parts INTERFACE)

@@ -86,18 +86,14 @@ void kafka_adopt(struct kafka *k, uint32_t listener, int fd)
 bool kafka_broker_address(const struct kafka_connection *c, const struct route_broker *broker,
                           struct address *out)
 {
-    size_t length = strlen(c->listener->name);
-    const char *at = broker == NULL || !broker->alive ? NULL : broker->kafka_listeners;
-    while (at != NULL) {
-        if (strncmp(at, c->listener->name, length) == 0 && at[length] == '=') {
-            struct error error;
-            at += length + 1;
-            return address_next(&at, out, &error) == STATUS_OK && out->host[0] != '\0';
-        }
-        at = strchr(at, ',');
-        at = at == NULL ? NULL : at + 1;
+    if (broker == NULL || !broker->alive) {
+        return false;
     }
-    return false;
+    if (broker->id == c->kafka->broker->broker) { /* during an upgrade, its row may lack that */
+        *out = *c->listener->advertised;
+        return true;
+    }
+    return kafka_address_in(broker->kafka_listeners, c->listener->name, out);
 }
 
 /* ---- events ---- */

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "broker/gateway/gateway.h"
+#include "broker/kafka/addresses.h"
 
 struct kafka;
 struct kafka_part;
@@ -17,11 +18,10 @@ enum kafka_part_id {
     KAFKA_PARTS
 };
 
-enum { KAFKA_LISTENERS_MAX = 2 + DOORS_MAX };
-
 /* Brokers' listeners of the same name belong together: Metadata names those of the one that was asked. */
 struct kafka_listener {
     const char *name;        /* "tls", "cleartext", or the ID of an endpoint */
+    const struct address *advertised;
     struct net_tls *tls;     /* of net_tls_open_public(); NULL: plaintext */
     const struct door *door; /* may be NULL */
 };

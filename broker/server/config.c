@@ -81,7 +81,7 @@ static const struct config_key keys[] = {
     KEY("shutdown-handover", CONFIG_DURATION, shutdown_handover_ms, "10s",
         "time limit for transferring leadership at shutdown; 0ms: no transfer"),
     KEY("shutdown-drain", CONFIG_DURATION, shutdown_drain_ms, "5s",
-        "time limit for AWS API requests to finish at shutdown; 0ms: no wait"),
+        "time limit for AWS API and Kafka requests to finish at shutdown; 0ms: no wait"),
     KEY("quarantine-after", CONFIG_DURATION, quarantine_after_ms, "10m",
         "how long a replica must be missing from the metadata before it is quarantined"),
     KEY("quarantine-keep", CONFIG_DURATION, quarantine_keep_ms, "7d",
@@ -117,8 +117,8 @@ static const struct config_key keys[] = {
         "endpoint's clients can reach, with their aws:SourceVpce and aws:SourceVpc: "
         "vpce-1@vpc-7=10.1.0.5"),
     KEY("proxy-protocol-from", CONFIG_STRING, proxy_protocol_from, "",
-        "load balancers that send PROXY protocol headers to the AWS APIs: 10.0.0.0/24, "
-        "10.0.1.7"),
+        "load balancers that send PROXY protocol headers to the AWS APIs and Kafka's ports: "
+        "10.0.0.0/24, 10.0.1.7"),
     KEY("kinesis-deduplicate", CONFIG_BOOL, kinesis_deduplicate, "true",
         "deduplicate puts that an AWS SDK retries within ten minutes"),
     KEY("kinesis-compression", CONFIG_STRING, kinesis_compression, "all",
@@ -128,6 +128,24 @@ static const struct config_key keys[] = {
         "serve large GetRecords and fan-out reads from this broker's replica instead of the leader's"),
     KEY("kinesis-clock-skew", CONFIG_DURATION, kinesis_clock_skew_ms, "5m",
         "clock skew allowed in request signatures, 1 to 15 minutes"),
+    KEY("kafka-listen-host", CONFIG_STRING, kafka_listen_host, "",
+        "address of Kafka's protocol; empty: listen-host"),
+    KEY("kafka-listen-port", CONFIG_PORT, kafka_listen_port, "0",
+        "port of Kafka's protocol with TLS and SASL, which has the certificate of the AWS APIs; "
+        "0: disabled"),
+    KEY("kafka-cleartext-port", CONFIG_PORT, kafka_cleartext_port, "0",
+        "port of Kafka's protocol with SASL but without TLS, for trusted networks; 0: disabled"),
+    KEY("kafka-endpoints", CONFIG_STRING, kafka_endpoints, "",
+        "VPC endpoints: up to 8 more TLS addresses of Kafka's protocol, written as in "
+        "kinesis-endpoints"),
+    KEY("kafka-advertised", CONFIG_STRING, kafka_advertised, "",
+        "where Kafka's clients reach this broker: HOST or HOST:PORT, or by listener, as in "
+        "tls=HOST:PORT, cleartext=HOST, vpce-1=HOST; empty: advertised-host, and an endpoint's "
+        "own address"),
+    KEY("kafka-auto-create", CONFIG_BOOL, kafka_auto_create, "false",
+        "create a topic when a Kafka client asks for one that does not exist"),
+    KEY("kafka-idle-timeout", CONFIG_DURATION, kafka_idle_ms, "10m",
+        "how long a Kafka client's connection stays open without requests, at least 1s"),
     KEY("sqs-url-base", CONFIG_STRING, sqs_url_base, "",
         "Scheme and host of queue URLs, behind a proxy that ends TLS; empty: those of the request"),
     KEY("dev-forward", CONFIG_STRING, dev_forward, "",
@@ -239,6 +257,9 @@ NODISCARD static enum status check_retentions(const struct server_config *c, str
     if (c->quarantine_keep_ms < QUARANTINE_KEEP_MIN_MS) {
         return error_set(error, STATUS_INVALID, "quarantine-keep: less than 7 days");
     }
+    if (c->kafka_idle_ms < 1000) {
+        return error_set(error, STATUS_INVALID, "kafka-idle-timeout: less than a second");
+    }
     return STATUS_OK;
 }
 
@@ -250,7 +271,7 @@ NODISCARD static enum status check(const void *config, struct error *error)
     status = status == STATUS_OK ? check_threads(c, error) : status;
     status = status == STATUS_OK ? check_compression(c, error) : status;
     status = status == STATUS_OK ? check_retentions(c, error) : status;
-    status = status == STATUS_OK ? entrances_read(&entrances, c, error) : status;
+    status = status == STATUS_OK ? entrances_read(&entrances, c, c->advertised_host, error) : status;
     if (status != STATUS_OK) {
         return status;
     }
@@ -320,7 +341,7 @@ static enum status open_files(const void *config, struct error *error)
     struct net_tls *tls = NULL;
     enum status status =
         net_tls_check_server(c->ca_file, c->cert_file, c->key_file, RPC_ROLE_BROKER, c->id, error);
-    if (status == STATUS_OK && c->kinesis_listen_port != 0 && c->kinesis_cert_file[0] != '\0') {
+    if (status == STATUS_OK && (c->kinesis_listen_port != 0 || c->kafka_listen_port != 0) && c->kinesis_cert_file[0] != '\0') {
         status = net_tls_open_public(c->kinesis_cert_file, c->kinesis_key_file, &tls, error);
     }
     net_tls_close(tls);

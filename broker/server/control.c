@@ -221,6 +221,8 @@ enum status control_open(struct server *s, struct error *error)
         .zone = config->zone,
         .host = s->advertised_host,
         .port = config->advertised_port != 0 ? config->advertised_port : config->listen_port,
+        .kafka_listeners = s->entrances.kafka.text,
+        .needs_verifiers = s->entrances.kafka.count > 0,
         .disks = s->disks,
         .presence = s->presence,
         .view = control->view,

@@ -14,7 +14,7 @@ static enum status named(enum status status, const char *key, const struct error
     return status == STATUS_OK ? status : error_set(error, status, "%s: %s", key, why->text);
 }
 
-enum status entrances_read(struct entrances *e, const struct server_config *c, struct error *error)
+enum status entrances_read(struct entrances *e, const struct server_config *c, const char *advertised_host, struct error *error)
 {
     struct error why;
     enum status status = named(doors_parse(c->kinesis_endpoints, true, &e->kinesis, &why),
@@ -31,7 +31,14 @@ enum status entrances_read(struct entrances *e, const struct server_config *c, s
         status = named(networks_parse(c->proxy_protocol_from, &e->relays, &why),
                        "proxy-protocol-from", &why, error);
     }
-    return status;
+    const struct kafka_address_keys keys = {
+        .listen_host = c->kafka_listen_host[0] == '\0' ? c->listen_host : c->kafka_listen_host,
+        .advertised = c->kafka_advertised,
+        .endpoints = c->kafka_endpoints,
+        .listen_port = c->kafka_listen_port,
+        .cleartext_port = c->kafka_cleartext_port,
+        .default_host = advertised_host};
+    return status == STATUS_OK ? kafka_addresses_read(&keys, &e->kafka, error) : status;
 }
 
 /* ---- opening ---- */
@@ -116,13 +123,17 @@ static void count_configured(struct counted *all, const struct doors *doors)
     }
 }
 
-void entrances_metrics(const struct entrances *e, const struct gateway *gateway,
+void entrances_metrics(const struct entrances *e, const struct gateway *gateway, struct kafka *kafka,
                        struct net_listener *listener, struct metrics *m)
 {
     struct counted all = {.native = &e->native};
     count_configured(&all, &e->kinesis);
     count_configured(&all, &e->native);
+    count_configured(&all, &e->kafka.doors);
     gateway_each_door(gateway, count_client, &all);
+    if (kafka != NULL) {
+        kafka_each_door(kafka, count_client, &all);
+    }
     if (e->native.count > 0) {
         net_listener_each(listener, count_session, &all);
     }

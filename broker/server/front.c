@@ -128,7 +128,8 @@ static bool has_dev_port(const struct server *s)
 enum status aws_open(struct server_loop *l, struct error *error)
 {
     const struct server *s = l->server;
-    enum status status = s->aws_port_count == 0 ? STATUS_OK : open_gateway(l, error);
+    bool is_needed = s->aws_port_count > 0 || s->entrances.kafka.count > 0;
+    enum status status = is_needed ? open_gateway(l, error) : STATUS_OK;
     for (uint32_t i = 0; status == STATUS_OK && i < s->aws_port_count; i++) {
         status =
             gateway_listen(l->gateway, NULL, 0, s->aws_ports[i].tls, s->aws_ports[i].door, error);
@@ -156,7 +157,7 @@ static void serve_sns(struct server_loop *l, struct session_call *call)
 {
     const struct server *s = l->server;
     const struct route_broker *own = route_broker(l->view.route, s->config->id);
-    if (l->gateway == NULL) {
+    if (s->aws_port_count == 0) {
         session_reply_error(call, STATUS_UNSUPPORTED, NULL,
                             "topics need the AWS APIs: set the brokers' kinesis-listen-port");
         return;
@@ -217,9 +218,10 @@ enum status aws_prepare(struct server *s, struct error *error)
     if (c->dev_forward[0] != '\0' && !has_dev_port(s)) {
         return error_set(error, STATUS_INVALID, "dev-forward: only weir dev forwards requests");
     }
-    enum status status = entrances_read(e, c, error);
+    enum status status = entrances_read(e, c, s->advertised_host, error);
     if (status == STATUS_OK &&
-        (c->kinesis_listen_port != 0 || e->kinesis.count > 0 || has_dev_port(s))) {
+        (c->kinesis_listen_port != 0 || e->kinesis.count > 0 || has_dev_port(s) ||
+ c->kafka_listen_port != 0 || e->kafka.doors.count > 0)) {
         status = net_tls_open_public(cert, key, &s->public_tls, error);
     }
     status = status == STATUS_OK ? entrances_open(e, error) : status;

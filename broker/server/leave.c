@@ -69,6 +69,14 @@ static void take_step(struct server_loop *l, void *context)
     if (!gateway_is_drained(l->gateway)) {
         step->is_sending = true;
     }
+    if (l->kafka != NULL) {
+        if (step->drains) {
+            kafka_drain(l->kafka);
+        }
+        uint32_t busy = kafka_busy_connections(l->kafka);
+        step->clients += busy;
+        step->is_sending = step->is_sending || busy > 0;
+    }
 }
 
 /* True: no leadership is left to hand over, or there is no time for it. `awaits_controller`: one is
@@ -124,6 +132,7 @@ static bool advance(struct server *s, uint64_t now_ms)
     if (has_clients) {
         l->drain_until_ms = now_ms + s->config->shutdown_drain_ms;
         aws_stop_listening(s);
+        kafka_ports_stop_listening(s);
         control_visit(s, take_step, &(struct step){.drains = true});
     }
     return !has_clients;

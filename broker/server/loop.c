@@ -49,6 +49,9 @@ void loop_on_route_changed(struct server_loop *l)
     if (l->gateway != NULL) {
         gateway_on_route_changed(l->gateway);
     }
+    if (l->kafka != NULL) {
+        kafka_on_route_changed(l->kafka);
+    }
 }
 
 void loop_on_rights_changed(struct server_loop *l)
@@ -58,6 +61,9 @@ void loop_on_rights_changed(struct server_loop *l)
     }
     if (l->gateway != NULL) {
         gateway_on_rights_changed(l->gateway);
+    }
+    if (l->kafka != NULL) {
+        kafka_on_rights_changed(l->kafka);
     }
 }
 
@@ -139,6 +145,7 @@ NODISCARD static enum status open_parts(struct server_loop *l, struct error *err
     }
     status = status == STATUS_OK ? sessions_open(l, error) : status;
     status = status == STATUS_OK ? aws_open(l, error) : status;
+    status = status == STATUS_OK ? kafka_ports_open(l, error) : status;
     if (status == STATUS_OK &&
         net_timer_start(l->net, &l->housekeeping, net_now_ms(l->net) + HOUSEKEEPING_MS,
                         on_housekeeping) != STATUS_OK) {
@@ -170,6 +177,7 @@ void loop_close(struct server_loop *l)
     FOR_EACH_GROUP (l) {
         ledgers_close(g->ledgers);
     }
+    kafka_close(l->kafka);
     if (l->gateway != NULL) {
         gateway_close(l->gateway);
         dev_port_close(l->dev_port);
@@ -191,6 +199,7 @@ void loop_close(struct server_loop *l)
 
 void loop_free(struct server_loop *l)
 {
+    kafka_free(l->kafka);
     gateway_free(l->gateway);
     relays_free(l->relays);
     front_free(l->front);

@@ -161,7 +161,10 @@ static void write_loop_metrics(struct server_loop *l, void *pages)
                 (double)history_bytes(l->history));
     if (l->gateway != NULL) {
         gateway_write_metrics(l->gateway, m);
-        entrances_metrics(&s->entrances, l->gateway, l->listener, m);
+        entrances_metrics(&s->entrances, l->gateway, l->kafka, l->listener, m);
+    }
+    if (l->kafka != NULL) {
+        kafka_write_metrics(l->kafka, m);
     }
 }
 

@@ -111,6 +111,7 @@ NODISCARD static enum status open_all(struct server *s, struct error *error)
     status = status == STATUS_OK ? open_loops(s, false, error) : status;
     status = status == STATUS_OK ? sessions_listen(s, error) : status;
     status = status == STATUS_OK ? aws_listen(s, error) : status;
+    status = status == STATUS_OK ? kafka_ports_listen(s, error) : status;
     status = status == STATUS_OK ? watch_certificates(s, error) : status;
     status = status == STATUS_OK ? control_open(s, error) : status;
     return status == STATUS_OK ? server_open_pages(s, error) : status;
@@ -176,6 +177,7 @@ static void stop_loops(struct server *s)
     control->closing = true;
     net_port_close(s->port);
     aws_stop_listening(s);
+    kafka_ports_stop_listening(s);
     if (s->controllers != NULL) {
         controllers_close(s->controllers);
     }

@@ -39,6 +39,11 @@ struct server_config {
     bool kinesis_deduplicate, kinesis_local_reads;
     char *kinesis_compression;
     uint64_t kinesis_clock_skew_ms;
+    /* Kafka's protocol; ports 0: not served. */
+    char *kafka_listen_host, *kafka_advertised, *kafka_endpoints;
+    uint16_t kafka_listen_port, kafka_cleartext_port;
+    uint64_t kafka_idle_ms;
+    bool kafka_auto_create;
     bool neighbours; /* AWS's other services */
     uint32_t client_metrics;
     uint64_t limit_write_bytes, limit_read_bytes, limit_subscription_bytes;

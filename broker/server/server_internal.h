@@ -137,6 +137,7 @@ struct server_loop {
     struct queue_calls queue_calls;
     struct relays *relays;
     struct gateway *gateway;   /* NULL: not served here */
+    struct kafka *kafka;       /* likewise; it needs the gateway */
     struct dev_port *dev_port; /* NULL in a production cluster */
     struct net_listener *listener;
     struct caller caller, *own; /* of sessions; of calls that this broker makes itself */
@@ -154,6 +155,12 @@ struct aws_port {
     uint16_t number;
     struct net_tls *tls; /* NULL: plaintext */
     const struct door *door;
+    struct net_port *port;
+};
+
+/* One of entrances.kafka. */
+struct kafka_port {
+    struct server *server;
     struct net_port *port;
 };
 
@@ -181,6 +188,7 @@ struct server {
     struct controllers *controllers;
     struct net_port *port;
     struct aws_port aws_ports[DOORS_MAX + 2];
+    struct kafka_port kafka_ports[KAFKA_LISTENERS_MAX];
     struct net_reload reload; /* of the certificates */
     struct net_timer poll;
     bool told_controller, told_clock; /* the last visit said that there is one */
@@ -301,6 +309,12 @@ NODISCARD enum status aws_listen(struct server *s, struct error *error);
 void aws_stop_listening(struct server *s); /* harmless twice */
 /* Answers SNS_CALL and HISTORY_ADD, after judge_call(). False: it is another method. */
 bool aws_called(struct server_loop *l, struct session_call *call);
+
+/* ---- kafka_ports.c: each after its counterpart in front.c ---- */
+
+NODISCARD enum status kafka_ports_open(struct server_loop *l, struct error *error);
+NODISCARD enum status kafka_ports_listen(struct server *s, struct error *error);
+void kafka_ports_stop_listening(struct server *s); /* harmless twice */
 
 /* ---- usage.c ---- */
 

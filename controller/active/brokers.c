@@ -182,6 +182,9 @@ void handle_register_broker(struct controller *c, struct session_call *call,
         registration.process = in->process;
         registration.disks = in->disks;
         registration.n_disks = in->n_disks;
+        if (command_version_is_known(c, COMMAND_VERSION_7)) { /* else the broker asks again */
+            registration.kafka_listeners = in->kafka_listeners;
+        }
         if (!admission_rejects(c, call, in, &registration) &&
             !stamps_reject_displaced(c, call, in, &registration) &&
             !disks_reject(c, call, &registration) && !stamps_reject(c, call, in, &registration)) {

@@ -23,14 +23,14 @@ class Cluster:
     journal_file_bytes = "16MiB"
 
     def __init__(self, bin_dir, controllers=3, brokers=3, settings=(), controller_settings=(), directory=None, wait=True,
-                 cleartext=False, deliveries=None, analysts=None, console=False, archivists=None):
+                 cleartext=False, deliveries=None, analysts=None, console=False, archivists=None, kafka=False):
         self.bin = os.path.abspath(bin_dir)
         self.own_directory = directory is None
         self.dir = directory or tempfile.mkdtemp(prefix="weir-test-")
         self.controllers, self.brokers = controllers, brokers
         self.settings, self.controller_settings = settings, controller_settings
         self.wait, self.cleartext, self.deliveries, self.analysts = wait, cleartext, deliveries, analysts
-        self.console, self.archivists = console, archivists
+        self.console, self.archivists, self.kafka = console, archivists, kafka
         self.env = None
         self.may_exit = None  # the names of the processes that may exit with an error; None: all
 
@@ -72,6 +72,7 @@ class Cluster:
             command += ["--base-port", os.environ["WEIR_TEST_BASE_PORT"]]
         command += [] if self.console else ["--no-console"]
         command += ["--cleartext"] if self.cleartext else []
+        command += ["--kafka"] if self.kafka else []
         command += [] if self.deliveries is None else ["--deliveries", str(self.deliveries)]
         command += [] if self.analysts is None else ["--analysts", str(self.analysts)]
         command += [] if self.archivists is None else ["--archivists", str(self.archivists)]

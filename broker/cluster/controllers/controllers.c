@@ -20,6 +20,8 @@ static void start_timer(struct controllers *c, uint64_t after_ms);
 static void seek(struct controllers *c);
 static void watch(struct controllers *c);
 
+static void ask(struct controllers *c, struct controller *at);
+
 /* ---- beats ---- */
 
 static void beat(struct controllers *c)
@@ -101,6 +103,9 @@ static void on_timer(struct net_timer *timer)
     rights_fetch_look(&c->rights, c->active->session);
     queue_feed_poll(&c->queues);
     escrow_poll(&c->escrow);
+    if (c->asked == NULL && addresses_are_missing(c)) {
+        ask(c, c->active);
+    }
     if (c->watched == NULL) {
         watch(c);
     }
@@ -356,6 +361,7 @@ static void ask(struct controllers *c, struct controller *at)
     message.zone = zone;
     message.address = &address;
     message.software = software;
+    message.kafka_listeners = (char *)(uintptr_t)c->options.kafka_listeners;
     message.knows_rights = true;
     message.knows_queues = true;
     Weir__Origin origin = origin_to_message(c->seen.origin);

@@ -42,6 +42,7 @@ struct controllers_options {
     uint8_t process[DISK_ID_BYTES]; /* random: of this process */
     const char *zone, *host;        /* as others reach us */
     uint16_t port;
+    const char *kafka_listeners; /* as in struct route_broker; may be NULL */
     struct disks *disks;
     struct presence *presence;
     struct cluster_view view; /* this thread's; only `writer` changes it */

@@ -53,6 +53,8 @@ static bool fields_are_good(const Weir__CmdRegisterBroker *in, struct db_result 
                address->port == 0 || address->port > UINT16_MAX) {
         command_refuse(result, STATUS_INVALID,
                        "a broker says under which host and port it can be reached");
+    } else if (strlen(in->kafka_listeners) >= DB_LISTENERS_BYTES) {
+        command_refuse(result, STATUS_INVALID, "a broker's Kafka addresses are too long");
     } else {
         return true;
     }
@@ -284,6 +286,10 @@ void command_register_broker(struct db *db, const Weir__Command *command, struct
     if (!same) {
         tell(db, known ? &before : NULL, &row, &disks);
         db_broker_put(db, &row);
+    }
+    if (strcmp(before.kafka_listeners, in->kafka_listeners) != 0) {
+        (void)snprintf(row.kafka_listeners, sizeof(row.kafka_listeners), "%s", in->kafka_listeners);
+        db_broker_listeners_put(db, &row);
     }
     if (known && (before.mode != row.mode || before.down_ms != 0)) {
         db_broker_plan_put(db, &row);

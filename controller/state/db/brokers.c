@@ -11,6 +11,8 @@ static bool read_broker(struct db *db, sqlite3_stmt *row, struct db_broker *out)
     b.was_draining = mode == DB_PLAN_REPLACED_DRAINING;
     b.mode = b.was_draining ? DB_BROKER_REPLACED : (enum db_broker_mode)mode;
     db_disks_read(db, &b);
+    sqlite3_stmt *listeners = DB_USE(db, DB_LISTENERS_GET, b.id);
+    (void)DB_ONE(db, listeners, b.kafka_listeners);
     *out = b;
     return true;
 }
@@ -27,6 +29,12 @@ void db_broker_put(struct db *db, const struct db_broker *broker)
     DB_RUN(db, DB_BROKER_PUT, broker->id, broker->zone, broker->host, broker->port, broker->boot,
            broker->disk_gen, bytes_of(broker->disk, sizeof(broker->disk)), broker->alive,
            broker->replicas, broker->preferred);
+}
+
+void db_broker_listeners_put(struct db *db, const struct db_broker *broker)
+{
+    db_note(db, DB_KIND_BROKER, broker->id);
+    DB_RUN(db, DB_LISTENERS_PUT, broker->id, broker->kafka_listeners);
 }
 
 void db_broker_each(struct db *db, void (*visit)(const struct db_broker *broker, void *context),

@@ -345,7 +345,7 @@ static enum status prepare_tables(struct db *db, struct error *error)
     if (format < DB_FORMAT ||
         sqlite3_exec(db->sql,
                      "SELECT 1 FROM key_uses, broker_disks, archive_rows, archive_deleted, "
-                     "flow_counts, flow_lanes, flow_minutes, flow_losses, "
+                     "broker_listeners, flow_counts, flow_lanes, flow_minutes, flow_losses, "
                      "usage_resources, usage_rows, usage_marks, "
                      "streams INDEXED BY streams_by_state WHERE streams.state = 0 LIMIT 0; "
                      "SELECT 1 " DB_FROM_PASSWORDS " LIMIT 0; "

@@ -211,6 +211,8 @@ static inline const char *db_broker_mode_name(enum db_broker_mode mode)
                                         : "";
 }
 
+enum { DB_LISTENERS_BYTES = 2048 };
+
 struct db_broker {
     uint64_t boot;
     uint64_t down_ms;      /* cluster time when it was found dead; 0: it is alive */
@@ -226,6 +228,7 @@ struct db_broker {
     char zone[ZONE_BYTES];
     char label[ZONE_BYTES]; /* the zone that an administrator gave it; empty: its own word counts */
     char host[HOST_BYTES];
+    char kafka_listeners[DB_LISTENERS_BYTES]; /* as in BrokerInfo */
 };
 
 /* `broker` may be NULL. */
@@ -310,6 +313,8 @@ static inline uint64_t db_shard_id(uint32_t stream, uint32_t number)
 
 bool db_broker_get(struct db *db, uint32_t id, struct db_broker *out);
 void db_broker_put(struct db *db, const struct db_broker *broker);
+/* Only its kafka_listeners; db_broker_put() leaves those. */
+void db_broker_listeners_put(struct db *db, const struct db_broker *broker);
 /* Ascending by id; the visitor must not change rows of the kind it visits. */
 void db_broker_each(struct db *db, void (*visit)(const struct db_broker *broker, void *context),
                     void *context);

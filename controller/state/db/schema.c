@@ -135,6 +135,11 @@ const char *const db_schema_account =
     "CREATE INDEX IF NOT EXISTS rights_by_version ON rights (version);\n"
     "CREATE INDEX IF NOT EXISTS rights_gone ON rights (gone) WHERE gone = 1;\n"
 
+    "CREATE TABLE IF NOT EXISTS broker_listeners (\n"
+    "  broker INTEGER PRIMARY KEY,\n"
+    "  kafka  TEXT NOT NULL         -- as in BrokerInfo\n"
+    ") STRICT;\n"
+
     "CREATE TABLE IF NOT EXISTS token_keys (\n"
     "  id     INTEGER PRIMARY KEY,  -- the highest seals, all of them open\n"
     "  sealed BLOB NOT NULL         -- encrypted under a cluster key\n"

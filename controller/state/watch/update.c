@@ -257,6 +257,7 @@ static void fill_broker(struct broker_message *message, const struct db_broker *
     info->name = message->name;
     info->zone = message->zone;
     info->address = &message->address;
+    info->kafka_listeners = (char *)(uintptr_t)broker->kafka_listeners; /* the image's */
     info->boot = broker->boot;
     info->disk_gen = broker->disk_gen;
     message->disks = broker->disks.in_service;
