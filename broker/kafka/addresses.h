@@ -22,7 +22,8 @@ struct kafka_addresses {
     } of[KAFKA_LISTENERS_MAX];
     uint32_t count;
     struct doors doors;
-    char text[ROUTE_LISTENERS_BYTES]; /* for struct route_broker: "tls=HOST:PORT,vpce-1=HOST:PORT" */
+    char
+        text[ROUTE_LISTENERS_BYTES]; /* for struct route_broker: "tls=HOST:PORT,vpce-1=HOST:PORT" */
 };
 
 /* INVALID with a sentence that names the key. */

@@ -20,7 +20,7 @@ enum kafka_part_id {
 
 /* Brokers' listeners of the same name belong together: Metadata names those of the one that was asked. */
 struct kafka_listener {
-    const char *name;        /* "tls", "cleartext", or the ID of an endpoint */
+    const char *name; /* "tls", "cleartext", or the ID of an endpoint */
     const struct address *advertised;
     struct net_tls *tls;     /* of net_tls_open_public(); NULL: plaintext */
     const struct door *door; /* may be NULL */

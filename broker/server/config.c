@@ -271,7 +271,8 @@ NODISCARD static enum status check(const void *config, struct error *error)
     status = status == STATUS_OK ? check_threads(c, error) : status;
     status = status == STATUS_OK ? check_compression(c, error) : status;
     status = status == STATUS_OK ? check_retentions(c, error) : status;
-    status = status == STATUS_OK ? entrances_read(&entrances, c, c->advertised_host, error) : status;
+    status =
+        status == STATUS_OK ? entrances_read(&entrances, c, c->advertised_host, error) : status;
     if (status != STATUS_OK) {
         return status;
     }
@@ -341,7 +342,8 @@ static enum status open_files(const void *config, struct error *error)
     struct net_tls *tls = NULL;
     enum status status =
         net_tls_check_server(c->ca_file, c->cert_file, c->key_file, RPC_ROLE_BROKER, c->id, error);
-    if (status == STATUS_OK && (c->kinesis_listen_port != 0 || c->kafka_listen_port != 0) && c->kinesis_cert_file[0] != '\0') {
+    if (status == STATUS_OK && (c->kinesis_listen_port != 0 || c->kafka_listen_port != 0) &&
+        c->kinesis_cert_file[0] != '\0') {
         status = net_tls_open_public(c->kinesis_cert_file, c->kinesis_key_file, &tls, error);
     }
     net_tls_close(tls);

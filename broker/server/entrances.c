@@ -14,7 +14,8 @@ static enum status named(enum status status, const char *key, const struct error
     return status == STATUS_OK ? status : error_set(error, status, "%s: %s", key, why->text);
 }
 
-enum status entrances_read(struct entrances *e, const struct server_config *c, const char *advertised_host, struct error *error)
+enum status entrances_read(struct entrances *e, const struct server_config *c,
+                           const char *advertised_host, struct error *error)
 {
     struct error why;
     enum status status = named(doors_parse(c->kinesis_endpoints, true, &e->kinesis, &why),
@@ -123,8 +124,8 @@ static void count_configured(struct counted *all, const struct doors *doors)
     }
 }
 
-void entrances_metrics(const struct entrances *e, const struct gateway *gateway, struct kafka *kafka,
-                       struct net_listener *listener, struct metrics *m)
+void entrances_metrics(const struct entrances *e, const struct gateway *gateway,
+                       struct kafka *kafka, struct net_listener *listener, struct metrics *m)
 {
     struct counted all = {.native = &e->native};
     count_configured(&all, &e->kinesis);

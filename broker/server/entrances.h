@@ -19,11 +19,12 @@ struct entrances {
 
 /* What is configured; also to check it. INVALID with a sentence that names the key. */
 NODISCARD enum status entrances_read(struct entrances *entrances,
-                                     const struct server_config *config, const char *advertised_host, struct error *error);
+                                     const struct server_config *config,
+                                     const char *advertised_host, struct error *error);
 /* Reads the certificates. */
 NODISCARD enum status entrances_open(struct entrances *entrances, struct error *error);
 void entrances_close(struct entrances *entrances);
 
 /* How many came by each door, and are there. `kafka` may be NULL. */
-void entrances_metrics(const struct entrances *entrances, const struct gateway *gateway, struct kafka *kafka,
-                       struct net_listener *listener, struct metrics *m);
+void entrances_metrics(const struct entrances *entrances, const struct gateway *gateway,
+                       struct kafka *kafka, struct net_listener *listener, struct metrics *m);

@@ -221,7 +221,7 @@ enum status aws_prepare(struct server *s, struct error *error)
     enum status status = entrances_read(e, c, s->advertised_host, error);
     if (status == STATUS_OK &&
         (c->kinesis_listen_port != 0 || e->kinesis.count > 0 || has_dev_port(s) ||
- c->kafka_listen_port != 0 || e->kafka.doors.count > 0)) {
+         c->kafka_listen_port != 0 || e->kafka.doors.count > 0)) {
         status = net_tls_open_public(cert, key, &s->public_tls, error);
     }
     status = status == STATUS_OK ? entrances_open(e, error) : status;

@@ -7,6 +7,7 @@ import pytest
 from . import Administrator, Cluster, Subscriber, crashes
 from .base import TREE
 from .iceberg import Lakehouse
+from .kafka_clients import Kafka
 from .site import enter_namespaces, running_site
 
 os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
@@ -71,6 +72,19 @@ def admin(cluster):
 @pytest.fixture
 def own_admin(own_cluster):
     return Administrator(own_cluster)
+
+
+@pytest.fixture
+def kafka(cluster, admin):
+    """Kafka's clients of the administrator, for a cluster with kafka=True. They are closed after the test."""
+    with Kafka.of(cluster, admin.key) as clients:
+        yield clients
+
+
+@pytest.fixture
+def own_kafka(own_cluster, own_admin):
+    with Kafka.of(own_cluster, own_admin.key) as clients:
+        yield clients
 
 
 @pytest.fixture

@@ -142,6 +142,10 @@ static enum status reserve_ports(struct dev *dev)
     for (int i = 0; status == STATUS_OK && i < DEV_LISTENERS; i++) {
         status = reserve_port(&dev->ports[i], "127.0.0.1", "", dev->error);
     }
+    for (int i = 0; status == STATUS_OK && dev->has_kafka && i < DEV_BROKERS; i++) {
+        status = reserve_port(&dev->kafka[i], dev->host, " (--kafka-port 0 picks free ports)",
+                              dev->error);
+    }
     return status;
 }
 
@@ -161,6 +165,13 @@ static void describe_cluster(struct dev *dev)
     if (dev_has_program(DEV_CONSOLE)) {
         (void)snprintf(cluster->console, sizeof(cluster->console), "http://127.0.0.1:%u",
                        dev->console.number);
+    }
+    for (int i = 0; dev->has_kafka && i < DEV_BROKERS; i++) {
+        char address[HOST_BYTES + 8];
+        size_t size = strlen(cluster->kafka);
+        dev_kafka_address(dev, i, address);
+        (void)snprintf(cluster->kafka + size, sizeof(cluster->kafka) - size, "%s%s",
+                       i == 0 ? "" : ",", address);
     }
 }
 
@@ -272,6 +283,9 @@ static bool announce(const struct dev *dev)
 {
     char link[CONSOLE_LINK_BYTES];
     (void)printf("Weir is ready at %s\n", dev->cluster.endpoint);
+    if (dev->has_kafka) {
+        (void)printf("Kafka: %s\n", dev->cluster.kafka);
+    }
     (void)fflush(stdout);
     if (make_link(dev, link)) {
         (void)printf("Console: %s\n", link);
@@ -287,6 +301,9 @@ static bool announce_as_json(const struct dev *dev)
     struct json json = {0};
     json_object_begin(&json, NULL);
     json_string(&json, "endpoint", dev->cluster.endpoint);
+    if (dev->has_kafka) {
+        json_string(&json, "kafka", dev->cluster.kafka);
+    }
     if (make_link(dev, link)) {
         json_string(&json, "console", link);
     }
@@ -329,8 +346,9 @@ enum status dev_run(const struct dev_options *options, struct error *error)
 {
     /* The directory comes before the sockets, which its cleaner must not inherit. */
     static enum status (*const steps[])(struct dev *) = {
-        check_options, check_hooks,        check_forward, open_signals,   dev_directory_open,
-        reserve_ports, dev_discovery_open, start,         start_resetter, serve};
+        check_options, dev_kafka_check,    check_hooks,   check_forward,
+        open_signals,  dev_directory_open, reserve_ports, dev_discovery_open,
+        start,         start_resetter,     serve};
     struct dev dev = {.options = options,
                       .error = error,
                       .endpoint.fd = -1,
@@ -341,6 +359,9 @@ enum status dev_run(const struct dev_options *options, struct error *error)
                       .resets = -1};
     for (int i = 0; i < DEV_LISTENERS; i++) {
         dev.ports[i].fd = -1;
+    }
+    for (int i = 0; i < DEV_BROKERS; i++) {
+        dev.kafka[i].fd = -1;
     }
     enum status status = STATUS_OK;
     for (size_t i = 0; status == STATUS_OK && i < sizeof(steps) / sizeof(*steps); i++) {
@@ -353,6 +374,9 @@ enum status dev_run(const struct dev_options *options, struct error *error)
     dev_directory_close(&dev);
     for (int i = 0; i < DEV_LISTENERS; i++) {
         close_fd(&dev.ports[i].fd);
+    }
+    for (int i = 0; i < DEV_BROKERS; i++) {
+        close_fd(&dev.kafka[i].fd);
     }
     close_fd(&dev.endpoint.fd);
     close_fd(&dev.console.fd);

@@ -12,7 +12,8 @@
 /* As typed on the command line, borrowed. NULL: the default. */
 struct dev_options {
     const char *port, *console_port, *host, *dir, *buckets, *forward;
-    const char *const *streams; /* NAME or NAME:SHARDS */
+    const char *kafka_port, *kafka_advertised; /* either implies `kafka` */
+    const char *const *streams;                /* NAME or NAME:SHARDS */
     size_t stream_count;
     const char *const *queues;
     size_t queue_count;
@@ -20,14 +21,14 @@ struct dev_options {
     size_t setting_count;
     const char *const *hooks; /* directories */
     size_t hook_count;
-    bool verbose, json;
+    bool kafka, verbose, json;
 };
 
 /* Runs the cluster until SIGINT, SIGTERM or SIGHUP. It forks, so the process must have no other
  * thread. INVALID: a bad option. IO: a port or the directory is unusable, or a server exited. */
 NODISCARD enum status dev_run(const struct dev_options *options, struct error *error);
 
-enum { DEV_PATH_BYTES = 512, DEV_ADDRESS_BYTES = 80 };
+enum { DEV_PATH_BYTES = 512, DEV_ADDRESS_BYTES = 80, DEV_KAFKA_BYTES = 800 };
 
 /* How clients reach a running cluster. */
 struct dev_cluster {
@@ -36,6 +37,7 @@ struct dev_cluster {
     char ca_file[DEV_PATH_BYTES], cert_file[DEV_PATH_BYTES], key_file[DEV_PATH_BYTES];
     char console[DEV_ADDRESS_BYTES];      /* its URL; "": weir-console is not installed */
     char access_key_file[DEV_PATH_BYTES]; /* that signs in there */
+    char kafka[DEV_KAFKA_BYTES];          /* the brokers' advertised addresses; "": not served */
 };
 
 /* This user's cluster on the default port. Waits while it starts; false if there is none. */

@@ -17,6 +17,8 @@
 #include "base/clock.h"
 
 enum { FIND_TIMEOUT_MS = 30000, RETRY_MS = 20 };
+/* What release 1.1 sends and expects. */
+enum { RELEASED_BYTES = offsetof(struct dev_cluster, kafka) };
 
 static int open_socket(uint16_t port, struct sockaddr_un *address, socklen_t *size)
 {
@@ -47,7 +49,8 @@ void dev_discovery_respond(const struct dev *dev)
 {
     AUTO(close_fd) int fd = accept4(dev->discovery, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
     if (fd >= 0) {
-        (void)send(fd, &dev->cluster, sizeof(dev->cluster), MSG_NOSIGNAL);
+        (void)send(fd, &dev->cluster, dev->has_kafka ? sizeof(dev->cluster) : RELEASED_BYTES,
+                   MSG_NOSIGNAL);
     }
 }
 
@@ -65,9 +68,10 @@ static enum status query(uint16_t port, uint32_t timeout_ms, struct dev_cluster 
         return STATUS_DENIED;
     }
     struct pollfd ready = {.fd = fd, .events = POLLIN};
-    bool received = poll(&ready, 1, (int)timeout_ms) == 1 &&
-                    recv(fd, out, sizeof(*out), MSG_TRUNC) == sizeof(*out);
-    return received ? STATUS_OK : STATUS_UNAVAILABLE;
+    out->kafka[0] = '\0';
+    ssize_t received =
+        poll(&ready, 1, (int)timeout_ms) == 1 ? recv(fd, out, sizeof(*out), MSG_TRUNC) : 0;
+    return received == RELEASED_BYTES || received == sizeof(*out) ? STATUS_OK : STATUS_UNAVAILABLE;
 }
 
 bool dev_find(struct dev_cluster *out)

@@ -6,6 +6,7 @@
 #include <weir/keys.h>
 
 #include "apps/cli/dev/dev.h"
+#include "base/address.h"
 #include "base/dev_reset.h"
 #include "base/json_tree.h"
 #include "base/limits.h"
@@ -28,6 +29,7 @@ enum dev_server {
 
 enum {
     DEV_DEFAULT_PORT = 4566,
+    DEV_KAFKA_PORT = 9092,
     DEV_BROKERS = 3,
     DEV_LISTENERS = 1 + DEV_BROKERS, /* the servers with a native port */
     DEV_DIR_BYTES = DEV_PATH_BYTES - 64,
@@ -53,6 +55,9 @@ struct dev {
     char host[48];    /* of the AWS endpoint, numeric */
     bool is_any_host; /* that is all of the machine's addresses: the console listens there too */
     struct dev_port endpoint, console, ports[DEV_LISTENERS];
+    bool has_kafka;
+    struct dev_port kafka[DEV_BROKERS];
+    struct address kafka_advertised; /* of the first broker; its port is 0 unless that is mapped */
     struct dev_cluster cluster;
     char forward[HOST_BYTES + 8];                 /* HOST:PORT, or "" */
     const char *access_key, *secret_key, *region; /* for that server, and for hooks */
@@ -64,6 +69,12 @@ struct dev {
     int resets; /* the listener of base/dev_reset.h */
     pid_t servers[DEV_SERVERS], cleaner, resetter;
 };
+
+/* ---- kafka.c ---- */
+
+NODISCARD enum status dev_kafka_check(struct dev *dev);
+/* Where clients reach the broker with this index, as HOST:PORT; once the ports are reserved. */
+void dev_kafka_address(const struct dev *dev, int index, char out[HOST_BYTES + 8]);
 
 /* ---- directory.c ---- */
 

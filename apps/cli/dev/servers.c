@@ -76,6 +76,14 @@ static void print_config(const struct dev *dev, enum dev_server server, FILE *fi
     if (is_broker(server)) {
         (void)fprintf(file, "zone = %c\n%s", 'a' + (int)server - DEV_BROKER_1, broker_settings);
     }
+    if (is_broker(server) && dev->has_kafka) {
+        char address[HOST_BYTES + 8];
+        dev_kafka_address(dev, (int)server - DEV_BROKER_1, address);
+        (void)fprintf(file,
+                      "kafka-listen-host = %s\nkafka-cleartext-port = %u\n"
+                      "kafka-advertised = cleartext=%s\nkafka-auto-create = true\n",
+                      dev->host, dev->kafka[server - DEV_BROKER_1].number, address);
+    }
     if (server == DEV_CONTROLLER) {
         (void)fprintf(file, "cluster-key-file = cluster-key\n%s", controller_settings);
     } else if (server == DEV_BROKER_1) {

@@ -106,7 +106,7 @@ static bool wait_for_brokers(const struct dev *dev, struct weir_client *client)
     return dev_fail("waiting for the brokers", "timed out");
 }
 
-static bool create_stream(struct weir_client *client, const char *text)
+static bool create_stream(struct weir_client *client, const char *text, bool is_topic)
 {
     struct dev_stream stream = {0};
     struct weir_error error;
@@ -116,6 +116,10 @@ static bool create_stream(struct weir_client *client, const char *text)
     }
     const struct weir_create_options options = {.shards = stream.shards, .timeout_ms = DEV_STEP_MS};
     enum weir_status status = weir_stream_create(client, stream.name, &options, &error);
+    if (is_topic && (status == WEIR_OK || status == WEIR_EXISTS)) {
+        const struct weir_kafka_change change = {.timeout_ms = DEV_STEP_MS};
+        status = weir_stream_kafka(client, stream.name, &change, &error);
+    }
     return status == WEIR_OK || status == WEIR_EXISTS || dev_fail(text, error.text);
 }
 
@@ -132,7 +136,7 @@ static bool create_listed_streams(struct weir_client *client)
         char text[2 * STREAM_NAME_MAX];
         (void)snprintf(text, sizeof(text), "%s:%s", name,
                        shards == NULL || shards[0] == '\0' ? "1" : shards);
-        good = name[0] == '\0' || create_stream(client, text);
+        good = name[0] == '\0' || create_stream(client, text, false);
     }
     return good || dev_fail(variable, "expected NAME:SHARDS,NAME:SHARDS");
 }
@@ -217,7 +221,7 @@ static bool create_streams_and_queues(const struct dev *dev, struct weir_client 
 {
     bool good = create_listed_streams(client);
     for (size_t i = 0; good && i < dev->options->stream_count; i++) {
-        good = create_stream(client, dev->options->streams[i]);
+        good = create_stream(client, dev->options->streams[i], dev->has_kafka);
     }
     for (size_t i = 0; good && i < dev->options->queue_count; i++) {
         good = create_queue(client, dev->options->queues[i]);

@@ -81,6 +81,9 @@ void dev_variables(const struct dev_cluster *cluster, const char *access_key,
     set(context, "WEIR_CA", cluster->ca_file);
     set(context, "WEIR_CERT", cluster->cert_file);
     set(context, "WEIR_KEY", cluster->key_file);
+    if (cluster->kafka[0] != '\0') {
+        set(context, "KAFKA_BOOTSTRAP", cluster->kafka);
+    }
     static const char *const other_credentials[] = {"AWS_SESSION_TOKEN", "AWS_SECURITY_TOKEN",
                                                     "AWS_CREDENTIAL_EXPIRATION", "WEIR_PROFILE",
                                                     NULL};
