@@ -194,10 +194,9 @@ static void fill_ordinals(struct batch_header *h, const struct batch_slot *slot)
     h->ordinals = slot->ordinals;
     h->ordinal_end = before->ordinal_end + slot->ordinals;
     h->created_max_ms = max_u64(before->created_max_ms, slot->created_ms);
-    if (h->control_type == BATCH_LINEAGE && h->count == BATCH_LINEAGE_OFFSETS) {
-        uint64_t generation = max_u64(slot->generation, (uint64_t)before->generation + 1);
-        h->ordinal_end += (generation - before->generation) * BATCH_LINEAGE_ORDINALS;
-    }
+    bool is_recovery = h->control_type == BATCH_LINEAGE && h->count == BATCH_LINEAGE_OFFSETS;
+    uint64_t generation = max_u64(slot->generation, (uint64_t)before->generation + is_recovery);
+    h->ordinal_end += (generation - before->generation) * BATCH_LINEAGE_ORDINALS;
 }
 
 static void fill_slot(struct batch_header *h, const struct batch_slot *slot)

@@ -211,6 +211,7 @@ void broker_on_message(struct world *w, struct broker *b, const struct message *
         in.answer = m->as.answer;
         break;
     case MESSAGE_FENCE:
+        ordinals_trim_all(w, b, m->shard);
         in.type = REPLICA_FENCE;
         in.epoch = m->as.fence.epoch;
         in.config = m->as.fence.voters;

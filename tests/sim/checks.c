@@ -359,6 +359,7 @@ static void extend_truth(struct world *w, struct broker *b, uint32_t shard, uint
     for (uint32_t i = log_find_base(live, log_end(truth)); log_end(truth) < end; i++) {
         log_push(truth, &live->batch[i]);
         check_once(w, shard, &live->batch[i]);
+        ordinals_check(w, shard);
         bool seals = (live->batch[i].core.flags & REPLICA_BATCH_SEAL) != 0;
         w->seal_end[shard] = seals && w->seal_end[shard] == 0 ? log_end(truth) : w->seal_end[shard];
         if (w->plan.reshard_us != 0) {

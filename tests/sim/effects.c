@@ -211,6 +211,7 @@ enum status broker_propose(struct world *w, struct broker *b, uint32_t shard, st
         batch.core.bytes = (1 << 20) * count;
     }
     batch.core.crc = content_crc(&batch);
+    ordinals_assign(w, b, shard, &batch);
     struct replica_input in = {
         .type = REPLICA_PROPOSED, .batch = batch.core, .third_ms = w->plan.third_ms};
     return broker_step(w, b, shard, &in, &batch);

@@ -168,6 +168,10 @@ void plan_draw(struct world *w)
         p->shards = (uint32_t)draw(w, 3, SHARDS_MAX);
     }
     p->third_ms = (x >> 45 & 3) == 0 ? 0 : (uint32_t)(x >> 16 & 255) % 51;
+    if ((x >> 9 & 3) == 0) {
+        p->topic_epoch = 1 + (uint32_t)(x >> 6 & 7) % 5;
+        p->topic_epochs = (x >> 5 & 1) != 0 ? 2 : UINT32_MAX;
+    }
     draw_raft(w);
     limit(p, w->limits);
 }

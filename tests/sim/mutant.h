@@ -27,4 +27,5 @@ enum sim_mutant {
     MUTANT_ROWS_NOT_LOADED = 77,           /* tips */
     MUTANT_REGISTERED_UNCOMMITTED = 78,    /* damage.md */
     MUTANT_GROUP_FORGETS = 79,             /* R14 */
+    MUTANT_ORDINALS_ONLY_BY_GRANT = 161,   /* ordinals */
 };

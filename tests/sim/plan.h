@@ -78,8 +78,9 @@ struct plan {
     bool moves;          /* replicas move as learners, and leaders are asked to hand over */
     uint64_t reshard_us; /* when the controllers begin to close the parents; 0: never */
     uint64_t keep_ms;    /* retention */
-    bool raft;           /* the controllers' Raft is the real one */
-    bool one_version;    /* no process is of the version before */
+    uint32_t topic_epoch, topic_epochs; /* from this epoch on, so many are a topic's; 0: none is */
+    bool raft;                          /* the controllers' Raft is the real one */
+    bool one_version;                   /* no process is of the version before */
     uint64_t raft_election_ms;
     uint32_t raft_snapshot; /* entries between two snapshots */
     uint32_t third_ms;      /* puts wait so long at most for their last copy */

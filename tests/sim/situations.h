@@ -207,7 +207,11 @@
     X(TIP_OF_OLD, 3900, "an old leader was asked what is newest, and told it unconfirmed")         \
     X(STAMP_CLAMPED, 30000, "a leader's clock was too far off for a record")                       \
     X(CLOCK_JUMPED, 4200, "a clock jumped")                                                        \
-    X(RETENTION_UNCONFIRMED, 360, "retention stood still: nobody confirmed the clock")
+    X(RETENTION_UNCONFIRMED, 360, "retention stood still: nobody confirmed the clock")             \
+    X(TOPIC_BEGAN, 700, "a topic began in a log that had records")                                 \
+    X(TOPIC_ENDED, 1800, "a leader counted on although the topic was switched off")                \
+    X(TOPIC_TRIMMED, 450, "a topic was trimmed to its last committed batch")                       \
+    X(TOPIC_LED_FROM_ONE, 120, "a leader counted on from the only batch of its log")
 
 enum situation {
 #define X(name, floor, text) SITUATION_##name,

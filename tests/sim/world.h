@@ -24,6 +24,7 @@
  *     version.c    brokers and controllers of the version before
  *     tip.c        … and asks leaders what is newest
  *     dedup.c      the real tables of producers and tokens, on the simulated logs
+ *     ordinals.c   shards become partitions of a topic, and count their records (I19)
  *     reshard.c    shards are closed, and their children opened
  *     checks.c     the invariants I1 … I14 of docs/internals/replication.md (I15: tests/sim/lease)
  *     ending.c     heals everything and waits for I16 */
@@ -40,6 +41,7 @@
 #include "broker/replica/replica.h"
 #include "controller/core/election/election.h"
 #include "controller/core/moves/move.h"
+#include "proto/wire/batch.h"
 #include "tests/sim/client.h"
 #include "tests/sim/mutant.h"
 #include "tests/sim/plan.h"
@@ -69,6 +71,7 @@ struct batch {
     uint64_t producer, token, append_ms, stored_us;
     uint32_t seq;
     uint16_t producer_epoch;
+    struct batch_tally tally;
     /* Of this copy: what of it cannot be read; whether somebody has met that, which is kept over
      * restarts; whether the core was told. What it was stays here, for the checks. */
     uint8_t rot;
@@ -560,41 +563,15 @@ void nemesis_on_connect(struct world *w, uint32_t a, uint32_t b);
 void nemesis_on_seal(struct world *w, struct broker *b);
 void nemesis_on_lead(struct world *w, struct broker *b, uint32_t shard);
 
-/* checks.c */
-void check_init(struct world *w);
-void check_release(struct world *w);
-void check_write(struct world *w, struct broker *b, uint32_t shard, const struct batch *batch);
-/* Where the committed SEAL of the shard ends; 0: there is none. */
-uint64_t committed_seal(const struct world *w, uint32_t shard);
-void check_sealed(struct world *w, struct broker *b, uint32_t shard, uint64_t end);
-void check_lead(struct world *w, struct broker *b, uint32_t shard, uint32_t epoch);
-void check_commit(struct world *w, struct broker *b, uint32_t shard, uint64_t end);
-void check_answer(struct world *w, struct broker *b, uint32_t shard,
-                  const struct replica_answer *answer);
-void check_report(struct world *w, struct broker *b, uint32_t shard, uint32_t epoch,
-                  const struct replica_report *report);
-void check_view(struct world *w, struct broker *b, uint32_t shard);
-/* Whoever leads with holes, although not all voters have replied, has others to ask. */
-void check_choice(struct world *w, const struct election_effect *active);
-void check_recovered(struct world *w, struct broker *b, uint32_t shard);
-/* epoch 0: a retry's, whose original may be of any. */
-void check_acked(struct world *w, uint32_t shard, uint64_t attempt, uint64_t offset,
-                 uint32_t epoch);
-/* The id of something that may be stored once at most. */
-void check_operation(struct world *w, uint64_t id);
-void check_row(struct world *w, uint32_t shard, const struct election_row *row);
-void check_drop(struct world *w, struct broker *b, uint32_t shard);
-void check_trim(struct world *w, struct broker *b, uint32_t shard, uint64_t end);
-void check_granted(struct world *w, const struct election_row *row);
-void ghost_add(struct world *w, struct replica_id id, uint32_t shard, const struct log *log);
-
 /* ending.c */
 void ending_start(struct world *w);
 void ending_on_event(struct world *w);
 void ending_on_acked(struct world *w, uint32_t shard, uint64_t attempt);
 
-#include "tests/sim/groups.h" /* below, for they need all of the above */
+#include "tests/sim/checks.h" /* below, for they need all of the above */
+#include "tests/sim/groups.h"
 #include "tests/sim/holes.h"
 #include "tests/sim/metadata.h"
+#include "tests/sim/ordinals.h"
 #include "tests/sim/tip.h"
 #include "tests/sim/version.h"

@@ -72,6 +72,17 @@ struct log_point fixture_last(const struct shard_log *log)
     return recovered.last;
 }
 
+/* Four ordinals for three offsets, and create times that stay the same for a while. */
+static void set_ordinals(struct batch_header *h)
+{
+    if (h->shard >> 32 == TEST_TOPIC_STREAM && h->base_offset >= TEST_TOPIC_START) {
+        h->has_ordinals = true;
+        h->ordinal_end = batch_end(h) * 4 / 3;
+        h->ordinals = (uint32_t)(h->ordinal_end - h->base_offset * 4 / 3);
+        h->created_max_ms = batch_end(h) / 7 * 7;
+    }
+}
+
 struct bytes test_batch(const struct shard_log *log, uint32_t epoch, uint32_t count, size_t payload,
                         uint64_t append_ms, struct batch_header *out_header)
 {
@@ -89,6 +100,7 @@ struct bytes test_batch(const struct shard_log *log, uint32_t epoch, uint32_t co
         .prev_crc = last.crc,
         .append_ms = append_ms,
     };
+    set_ordinals(&h);
     batch_header_encode(&h, memory);
     *out_header = h;
     return bytes_of(memory, BATCH_HEADER_BYTES + payload);
@@ -139,7 +151,8 @@ bool fixture_payload_is_good(struct bytes batch, const struct batch_header *h)
     return memcmp(batch.data + BATCH_HEADER_BYTES, expected, h->payload_bytes) == 0;
 }
 
-static void check_batch(struct bytes batch, struct log_point *point)
+/* Returns its header. */
+static struct batch_header check_batch(struct bytes batch, struct log_point *point)
 {
     struct batch_header h;
     assert_int_equal(batch_decode(batch, &h), STATUS_OK);
@@ -147,6 +160,7 @@ static void check_batch(struct bytes batch, struct log_point *point)
     assert_int_equal(h.prev_crc, point->crc);
     assert_true(fixture_payload_is_good(batch, &h));
     *point = (struct log_point){.end = batch_end(&h), .epoch = h.epoch, .crc = h.header_crc};
+    return h;
 }
 
 static void read_ended(struct log_read *read)
@@ -174,17 +188,51 @@ static void sought(struct log_seek *seek)
     *(bool *)seek->owner = true;
 }
 
-uint64_t fixture_seek(struct store_fixture *f, struct shard_log *log, uint64_t ms)
+static uint64_t seek_in(struct store_fixture *f, struct log_seek seek)
 {
     bool ended = false;
-    struct log_seek seek = {
-        .log = log, .time_ms = ms, .end = UINT64_MAX, .done = sought, .owner = &ended};
+    seek.end = UINT64_MAX;
+    seek.done = sought;
+    seek.owner = &ended;
     assert_int_equal(store_seek(f->store, &seek), STATUS_OK);
     while (!ended) {
         wait_event(f);
     }
     assert_int_equal(seek.status, STATUS_OK);
     return seek.offset;
+}
+
+uint64_t fixture_seek(struct store_fixture *f, struct shard_log *log, uint64_t ms)
+{
+    return seek_in(f, (struct log_seek){.log = log, .time_ms = ms});
+}
+
+/* Of one batch in about thirty, and of the last. *before is the batch before it, or zeroed. */
+static void check_lookups(struct store_fixture *f, struct shard_log *log, struct batch_header h,
+                          struct batch_header *before)
+{
+    bool is_latest = h.created_max_ms > before->created_max_ms;
+    *before = h;
+    if (!h.has_ordinals || (h.header_crc % 32 != 0 && batch_end(&h) != fixture_last(log).end)) {
+        return;
+    }
+    assert_true(store_has_ordinals(f->store));
+    struct batch_tally tally;
+    assert_int_equal(shard_log_tally_at(log, batch_end(&h), &tally), STATUS_OK);
+    assert_int_equal(tally.ordinal_end, h.ordinal_end);
+    uint64_t ordinal = batch_ordinal_begin(&h) + h.payload_crc % h.ordinals, found;
+    if (shard_log_find_ordinal(log, ordinal, &found)) {
+        assert_int_equal(found, h.base_offset);
+    }
+    found = seek_in(
+        f, (struct log_seek){.log = log, .key = LOG_KEY_ORDINAL_END, .ordinal_end = ordinal + 1});
+    assert_int_equal(found, h.base_offset);
+    if (is_latest) {
+        found =
+            seek_in(f, (struct log_seek){
+                           .log = log, .key = LOG_KEY_CREATED_MAX_MS, .time_ms = h.created_max_ms});
+        assert_int_equal(found, h.base_offset);
+    }
 }
 
 uint64_t fixture_check_log(struct store_fixture *f, struct shard_log *log)
@@ -196,11 +244,12 @@ uint64_t fixture_check_log(struct store_fixture *f, struct shard_log *log)
         assert_int_equal(shard_log_point_at(log, recovered.log_start, &point), STATUS_OK);
     }
     struct log_read read = {.log = log, .end = UINT64_MAX, .max_bytes = 100000};
+    struct batch_header before = {0};
     while (point.end < recovered.last.end) {
         struct log_batch batch[16];
         uint32_t count = shard_log_tail(log, point.end, recovered.last.end, 50000, batch, 16);
         for (uint32_t i = 0; i < count; i++) {
-            check_batch(batch[i].bytes, &point);
+            check_lookups(f, log, check_batch(batch[i].bytes, &point), &before);
         }
         if (count > 0) {
             continue;
@@ -212,7 +261,8 @@ uint64_t fixture_check_log(struct store_fixture *f, struct shard_log *log)
         while (rest.size > 0) {
             struct batch_header h;
             assert_int_equal(batch_decode(rest, &h), STATUS_OK);
-            check_batch(bytes_of(rest.data, batch_bytes(&h)), &point);
+            check_lookups(f, log, check_batch(bytes_of(rest.data, batch_bytes(&h)), &point),
+                          &before);
             rest = bytes_of(rest.data + batch_bytes(&h), rest.size - batch_bytes(&h));
         }
         assert_int_equal(read.next, point.end);

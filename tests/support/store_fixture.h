@@ -21,6 +21,10 @@ void fixture_release(struct store_fixture *f);
 
 enum { TEST_PAYLOAD_MAX = 1024 * 1024 };
 
+/* The shards of this stream are a topic's from TEST_TOPIC_START on: test_batch() gives them ordinals,
+ * and fixture_check_log() also checks their lookups. */
+enum { TEST_TOPIC_STREAM = 90, TEST_TOPIC_START = 24 };
+
 /* A batch of `count` records that continues the log; the payload depends on offset, epoch and
  * size only. *out_size may be NULL. */
 struct bytes test_batch(const struct shard_log *log, uint32_t epoch, uint32_t count, size_t payload,

@@ -5,7 +5,7 @@
 
 uint64_t store_model_shard(uint32_t i)
 {
-    return (uint64_t)9 << 32 | i;
+    return (uint64_t)(i % 2 == 1 ? TEST_TOPIC_STREAM : 9) << 32 | i;
 }
 
 void store_model_record(struct store_model *m, uint64_t lsn)
@@ -44,6 +44,9 @@ static enum status do_append(struct store_model *m, struct shard_log *log, struc
     shard_log_set_retention(log, m->is_slow ? 1 : 0);
     struct log_appended appended;
     enum status status = store_admit(m->f->store, batch.size);
+    if (status == STATUS_OK && header.has_ordinals) {
+        status = store_require_ordinals(m->f->store);
+    }
     if (status == STATUS_OK) {
         status = shard_log_append(log, &header, &batch, 1, &appended);
         assert_true(status == STATUS_OK || status == STATUS_IO);

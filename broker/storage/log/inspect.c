@@ -40,6 +40,13 @@ static void digest_add(struct digest *d, const struct batch_header *h, struct by
         s->last_key = h->key_id;
         s->encrypted++;
     }
+    if (h->has_ordinals) {
+        s->first_ordinal = s->with_ordinals == 0 ? batch_ordinal_begin(h) : s->first_ordinal;
+        s->with_ordinals++;
+        s->ordinals += h->ordinals;
+        s->ordinal_end = h->ordinal_end;
+        s->created_max_ms = h->created_max_ms;
+    }
     s->bytes_crc = crc32c(s->bytes_crc, batch.data, batch.size);
     sha256_add(&d->sha, batch);
 }

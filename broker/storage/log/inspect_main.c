@@ -33,6 +33,11 @@ static void print_shard(void *context, const struct log_summary *s)
         printf("\"encrypted\": {\"batches\": %" PRIu64 ", \"first_key\": %u, \"last_key\": %u}, ",
                s->encrypted, s->first_key, s->last_key);
     }
+    if (s->with_ordinals > 0) {
+        printf("\"ordinals\": {\"batches\": %" PRIu64 ", \"records\": %" PRIu64
+               ", \"first\": %" PRIu64 ", \"end\": %" PRIu64 ", \"created_max_ms\": %" PRIu64 "}, ",
+               s->with_ordinals, s->ordinals, s->first_ordinal, s->ordinal_end, s->created_max_ms);
+    }
     print_hex("sha256", s->bytes_sha256, sizeof(s->bytes_sha256));
     printf("}");
     *any = true;

@@ -545,6 +545,8 @@ struct log_summary {
     bool uncertain, corrupt;
     uint64_t encrypted;           /* batches */
     uint32_t first_key, last_key; /* data key versions of the first and the last of them */
+    uint64_t with_ordinals;       /* batches */
+    uint64_t first_ordinal, ordinals, ordinal_end, created_max_ms; /* of those */
     uint32_t bytes_crc;       /* CRC-32C over all batches from the first at or above log_start */
     uint8_t bytes_sha256[32]; /* of the same */
 };

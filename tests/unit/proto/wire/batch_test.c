@@ -247,3 +247,50 @@ TEST(an_epoch_start_is_a_control_batch_that_tells_its_leader)
     payload.size--;
     assert_int_equal(epoch_start_decode(payload, &back), STATUS_CORRUPT);
 }
+
+TEST(ordinals_continue_the_batch_before_and_can_be_dropped)
+{
+    struct batch_builder b = {0};
+    struct batch_header h, plain;
+    uint8_t *at = (uint8_t *)(uintptr_t)build(&b).data;
+    batch_assign(at, &slot, &plain);
+    struct batch_slot next = slot;
+    next.before = (struct batch_tally){true, slot.generation, 40, 900};
+    next.ordinals = 0x123456;
+    next.created_ms = 800;
+    batch_assign(at, &next, &h);
+    assert_int_equal(batch_decode(buf_bytes(&b.buf), &h), STATUS_OK);
+    assert_true(h.has_ordinals);
+    assert_int_equal(batch_ordinal_begin(&h), 40);
+    assert_int_equal(h.ordinal_end, 40 + 0x123456);
+    assert_int_equal(h.created_max_ms, 900);
+    assert_int_equal(h.generation, slot.generation);
+
+    batch_assign(at, &slot, &h); /* as for a producer that has sent ordinals of its own */
+    assert_int_equal(h.header_crc, plain.header_crc);
+    batch_builder_release(&b);
+}
+
+TEST(impossible_ordinals_are_refused)
+{
+    const struct batch_header wrong[] = {
+        {.count = 1, .ordinal_end = 1},
+        {.count = 1, .created_max_ms = 1},
+        {.count = 1, .has_ordinals = true, .ordinals = 2, .ordinal_end = 1},
+        {.count = 1, .has_ordinals = true, .ordinal_end = UINT64_MAX},
+        {.count = 1,
+         .has_ordinals = true,
+         .ordinals = 1,
+         .ordinal_end = 1,
+         .flags = BATCH_CONTROL,
+         .control_type = BATCH_SEAL},
+        {.count = BATCH_RECORDS_MAX + 1, .has_ordinals = true},
+        {.count = BATCH_KAFKA_RECORDS_MAX + 1, .codec = BATCH_CODEC_KAFKA},
+    };
+    for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
+        uint8_t head[BATCH_HEADER_BYTES];
+        struct batch_header h = wrong[i];
+        batch_header_encode(&h, head);
+        assert_int_equal(batch_header_decode(bytes_of(head, sizeof(head)), &h), STATUS_CORRUPT);
+    }
+}

@@ -140,6 +140,26 @@ TEST_IN(set_up, tear_down, any_changed_byte_of_the_header_is_refused)
     assert_true(refused_by_key > 500);
 }
 
+TEST_IN(set_up, tear_down, ordinals_are_authenticated)
+{
+    struct rig *rig = *state;
+    struct batch_header h = header_of(rig->text, TEXT);
+    h.has_ordinals = true;
+    h.ordinal_end = h.ordinals = 5;
+    assert_int_equal(crypt_seal(rig->crypt, data_key, bytes_of(rig->text, TEXT), &h, rig->sealed),
+                     STATUS_OK);
+    struct batch_header tried[] = {h, h, h, h, h};
+    tried[1].ordinals--;
+    tried[2].ordinal_end++;
+    tried[3].created_max_ms++;
+    batch_drop_ordinals(&tried[4]);
+    for (size_t i = 0; i < sizeof(tried) / sizeof(tried[0]); i++) {
+        assert_int_equal(
+            crypt_open(rig->crypt, data_key, bytes_of(rig->sealed, SEALED), &tried[i], rig->opened),
+            i == 0 ? STATUS_OK : STATUS_CORRUPT);
+    }
+}
+
 TEST_IN(set_up, tear_down, another_key_opens_nothing)
 {
     struct rig *rig = *state;

@@ -284,6 +284,9 @@ static uint64_t boot_of(struct world *w, uint32_t broker)
     return info.boot_id;
 }
 
+static uint64_t read_segments(struct world_broker *b, struct shard *shard, uint64_t offset,
+                              uint64_t end, struct buf *out);
+
 /* One append of `to`, with what the tail has or a blocking read of segments. */
 static bool deliver_append(struct world *w, struct world_broker *b, struct shard_peer *to)
 {
@@ -301,7 +304,9 @@ static bool deliver_append(struct world *w, struct world_broker *b, struct shard
         assert_int_equal(buf_append(&data, batch[i].bytes.data, batch[i].bytes.size), STATUS_OK);
         upto = batch[i].base + batch[i].count;
     }
-    assert_true(count > 0 || end == append.prev.end);
+    if (count == 0 && upto < end) {
+        upto = read_segments(b, shard, upto, end, &data);
+    }
     if (append.install && shard_producers_at(shard, append.prev.end, &data) != STATUS_OK) {
         data.size = 0;
     }
@@ -422,7 +427,7 @@ void world_elect(struct world *w, uint32_t leader, uint32_t epoch)
     }
     world_settle(w);
     const struct shard_grant grant = {.epoch = epoch,
-                                      .generation = 0,
+                                      .generation = w->generation,
                                       .has_ordinals = w->has_ordinals,
                                       .replica = {.broker = leader, .disk_gen = 1},
                                       .boot = boot_of(w, leader),
@@ -464,12 +469,12 @@ static void read_done(struct log_read *read)
 }
 
 static uint64_t read_segments(struct world_broker *b, struct shard *shard, uint64_t offset,
-                              struct buf *out)
+                              uint64_t end, struct buf *out)
 {
     bool done = false;
     struct log_read read = {.log = shard->log,
                             .offset = offset,
-                            .end = shard->commit,
+                            .end = end,
                             .max_bytes = 1 << 20,
                             .done = read_done,
                             .owner = &done};
@@ -495,7 +500,7 @@ void world_read_all(struct world *w, uint32_t broker, struct buf *out)
             at = batch[i].base + batch[i].count;
         }
         if (count == 0) {
-            at = read_segments(&w->broker[broker], shard, at, out);
+            at = read_segments(&w->broker[broker], shard, at, shard->commit, out);
         }
     }
 }

@@ -41,8 +41,9 @@ struct world {
     uint32_t local_s;                              /* these three as in struct shard_retention */
     uint64_t since_ms;
     bool is_unknown;
-    bool has_ordinals; /* of grants */
-    uint32_t spared;   /* appends without their payload */
+    bool has_ordinals;   /* of grants */
+    uint32_t generation; /* ditto */
+    uint32_t spared;     /* appends without their payload */
     struct replica_config config;
 };
 

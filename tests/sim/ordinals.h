@@ -1,0 +1,9 @@
+/* ordinals.c. Included by world.h. */
+#pragma once
+
+/* Fills in the tally of a batch that a leader is about to propose. */
+void ordinals_assign(struct world *w, const struct broker *b, uint32_t shard, struct batch *batch);
+/* I19, of the batch that was just committed for the first time. */
+void ordinals_check(struct world *w, uint32_t shard);
+/* A leader that is about to be fenced drops all that it may: the next one has little to count from. */
+void ordinals_trim_all(struct world *w, struct broker *b, uint32_t shard);
