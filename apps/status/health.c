@@ -139,6 +139,7 @@ static void look_at_processes(struct judge *judge, const struct processes *proce
         }
     }
     judge_links(judge, processes->asks, processes->answers, processes->count);
+    judge_listeners(judge, processes->asks, processes->answers, processes->count);
     judge_trust(judge, processes->asks, processes->answers, processes->count);
     judge_filesystems(judge, processes->asks, processes->answers, processes->count);
 }

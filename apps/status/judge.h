@@ -31,6 +31,9 @@ void judge_trust(struct judge *judge, const struct weir_process_ask *asks,
 /* Brokers that are too far from others. */
 void judge_links(struct judge *judge, const struct weir_process_ask *asks,
                  const struct weir_process_answer *answers, size_t count);
+/* The same for Kafka's listeners. */
+void judge_listeners(struct judge *judge, const struct weir_process_ask *asks,
+                     const struct weir_process_answer *answers, size_t count);
 /* By the metrics of the process `name`: whom it rejects, and whose disk hangs. */
 void judge_identity(struct judge *judge, const char *name, const char *metrics);
 /* A ledger without a leader, or with parts that no queue has. */

@@ -179,7 +179,7 @@ static bool may_begin(struct client *c, enum kafka_api api)
         }
     }
     if (c->charged >= CLIENT_BYTES || (c->charged > 0 && c->server->charged >= LOOP_BYTES) ||
-        stream_queued(c->stream) >= QUEUED_BYTES) {
+        stream_queued(c->stream) >= (c->public.is_admitted ? QUEUED_BYTES : STRANGER_FRAME_MAX)) {
         return false;
     }
     if (now_of(c) < c->paused_until_ms) {

@@ -1,7 +1,10 @@
 /* Kafka's protocol within the broker: what it needs of the rest, and where it listens. */
+#include <stdio.h>
+
 #include "base/dev_cluster.h"
 #include "base/trace.h"
 #include "broker/server/server_internal.h"
+#include "proto/route/kafka.h"
 
 #define PART(ID, folder) extern const struct kafka_part kafka_##folder##_part;
 #include "broker/kafka/parts.def"
@@ -80,5 +83,25 @@ void kafka_ports_stop_listening(struct server *s)
     for (uint32_t i = 0; i < KAFKA_LISTENERS_MAX; i++) {
         net_port_close(s->kafka_ports[i].port);
         s->kafka_ports[i].port = NULL;
+    }
+}
+
+void kafka_ports_write_metrics(const struct server *s, struct metrics *m)
+{
+    const struct kafka_addresses *addresses = &s->entrances.kafka;
+    const struct route *route = s->control->view.route;
+    uint32_t topics = 0;
+    for (uint32_t i = 0; i < route_stream_count(route); i++) {
+        topics += route_topic(route_stream_at(route, i)) != NULL;
+    }
+    metrics_one(m, "weir_kafka_topics", METRIC_GAUGE,
+                "Streams of the cluster that are Kafka topics.", topics);
+    metrics_family(m, "weir_kafka_listener", METRIC_GAUGE,
+                   "1 for each listener of Kafka's protocol, with its advertised address.");
+    for (const struct kafka_address *at = addresses->of; at < addresses->of + addresses->count;
+         at++) {
+        char address[HOST_BYTES + 8];
+        (void)snprintf(address, sizeof(address), "%s:%u", at->advertised.host, at->advertised.port);
+        metrics_put(m, 1, "listener", at->name, "address", address, NULL);
     }
 }

@@ -252,6 +252,7 @@ static void write_metrics(void *context, struct metrics *m)
     metrics_one(m, "weir_lock_waits_total", METRIC_COUNTER,
                 "Times that an event loop found a shared lock taken.", (double)lock_waits());
     write_aws_ports(s, m);
+    kafka_ports_write_metrics(s, m);
     write_round_trips(s, m);
     net_pool_metrics(s->control->net, m);
     write_loops(s, write_loop_metrics, m);
@@ -260,6 +261,7 @@ static void write_metrics(void *context, struct metrics *m)
 static void write_summary(void *context, struct metrics *m)
 {
     write_aws_ports(context, m);
+    kafka_ports_write_metrics(context, m);
     write_round_trips(context, m);
     write_loops(context, write_loop_summary, m);
 }

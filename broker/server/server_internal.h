@@ -315,6 +315,8 @@ bool aws_called(struct server_loop *l, struct session_call *call);
 NODISCARD enum status kafka_ports_open(struct server_loop *l, struct error *error);
 NODISCARD enum status kafka_ports_listen(struct server *s, struct error *error);
 void kafka_ports_stop_listening(struct server *s); /* harmless twice */
+/* For weirctl health, on the control thread. */
+void kafka_ports_write_metrics(const struct server *s, struct metrics *m);
 
 /* ---- usage.c ---- */
 

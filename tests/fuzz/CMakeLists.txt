@@ -21,6 +21,7 @@ function(weir_fuzz name)
 endfunction()
 
 weir_fuzz(http1 LINK http)
+weir_fuzz(kafka LINK broker_kafka_wire)
 weir_fuzz(front LINK http)
 weir_fuzz(response LINK http)
 weir_fuzz(json SOURCES codec.c LINK aws)

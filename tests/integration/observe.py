@@ -287,7 +287,7 @@ assert client.get_records(ShardIterator=it)["Records"]
 def main():
     with_modules(["boto3"], ["boto3"])
     alone()
-    with Cluster(arguments_of(__doc__).bin) as cluster:
+    with Cluster(arguments_of(__doc__).bin, kafka=True) as cluster:
         observe = Observe(cluster)
         result = run_all([
             ("metrics move when records are written and read", observe.metrics_move),

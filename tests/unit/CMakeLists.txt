@@ -52,6 +52,8 @@ weir_test_needs(broker/queue/relay LINK base)
 weir_test_needs(broker/gateway/kinesis SOURCES ${broker_world} unit/broker/gateway/fake_server.c)
 weir_test_needs(broker/gateway LINK broker_gateway_services SOURCES unit/broker/stream/api/fake_net.c)
 weir_test_needs(broker/kafka/access/sasl ALONE LINK broker_kafka_sasl)
+set_source_files_properties(broker/kafka/wire/wire_test.c PROPERTIES
+    COMPILE_DEFINITIONS VECTORS="${CMAKE_CURRENT_SOURCE_DIR}/broker/kafka/wire/vectors.txt")
 weir_test_needs(broker/server/health
     WRAP net_now_ms net_tls_end_s peers_figures peers_set_figures peers_take_stall_us store_status)
 weir_test_needs(broker/server/judge ALONE LINK access broker_queue_catalog proto_net proto_route SOURCES broker/server/judge.c)
