@@ -22,6 +22,8 @@ MUTANTS = {
         "broker/stream/shard/rebuild.c", "producer_table_truncate(shard->producers, end);", "", unit("broker/stream/shard/shard")),
     "SEALED_BEFORE_DEDUP": Mutant(
         "broker/stream/shard/put.c", "status = check_producer(", "status = shard->sealed ? STATUS_SEALED : check_producer(", unit("broker/stream/shard/seal")),
+    "KAFKA_BATCH_OVERTAKES": Mutant(
+        "broker/stream/api/ordered.c", "if (b->order->has_failed)", "if (false)", unit("broker/stream/api/ordered")),
     "CHILDREN_OPEN_EARLY": Mutant(
         "broker/stream/shard/put.c", "if (shard->waits_for_parents)", "if (false)", unit("broker/stream/shard/seal")),
     "SYNC_RETRIED": Mutant(
