@@ -8,6 +8,7 @@
 #include "broker/stream/api/partition.h"
 #include "broker/stream/quota/quota.h"
 #include "broker/stream/shard/ordinals.h"
+#include "proto/route/kafka.h"
 
 enum {
     PAUSE_MS = 10,
@@ -146,6 +147,18 @@ NODISCARD static enum status find_shard(const struct api *api, struct api_batch 
                      "broker-%u does not lead this partition", self);
 }
 
+/* Usually without looking up the commit, which may need the disk while the journal is busy. */
+static uint64_t first_ordinal(struct api *api, struct shard *shard)
+{
+    const struct route_stream *stream =
+        route_stream(api->options.route, (uint32_t)(shard->id >> 32));
+    struct partition_bounds bounds = {0};
+    if (!shard_topic_first(shard, route_topic_first_epoch(stream, shard->id), &bounds.first)) {
+        (void)api_partition_bounds(api, shard, &bounds);
+    }
+    return bounds.first;
+}
+
 /* OK: on_put_done() follows. MORE: it needs room in the journal. BUSY: it needs something else. */
 NODISCARD static enum status try_append(struct api *api, struct api_batch *b, bool has_room)
 {
@@ -165,8 +178,7 @@ NODISCARD static enum status try_append(struct api *api, struct api_batch *b, bo
     if (status != STATUS_OK) {
         return status;
     }
-    struct partition_bounds bounds;
-    b->first_ordinal = api_partition_bounds(api, shard, &bounds) ? bounds.first : 0;
+    b->first_ordinal = first_ordinal(api, shard);
     b->put = (struct shard_put){.encrypt = b->encrypt,
                                 .created_ms = b->created_ms,
                                 .has_created_ms = b->has_created_ms,
