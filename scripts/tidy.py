@@ -91,6 +91,7 @@ LAYERS = {
                      "broker/kafka",
     "controller/core/election": "",
     "controller/core": "",
+    "controller/core/coordinator": "proto/schema",
     "controller/core/lag": "",
     "controller/core/lease": "",
     "controller/core/balance": "controller/core/election",
@@ -101,19 +102,21 @@ LAYERS = {
     "controller/state/db": "lib/usage lib/archive lib/dynamodb proto/schema",
     "controller/state": "lib/access controller/state/db controller/core/election controller/core/moves controller/core proto/schema",
     "controller/state/command": "lib/team lib/identity lib/flow lib/iam lib/access lib/archive lib/delivery/spec lib/dynamodb proto/wire proto/schema "
-                                "controller/state/db controller/core/lease controller/core/moves controller/core controller/state lib/kafka_topic",
+                                "controller/state/db controller/core/coordinator controller/core/lease controller/core/moves controller/core "
+                                "controller/state lib/kafka_topic",
     "controller/state/watch": "proto/schema controller/state/db controller/core/moves",
     "controller/context": "lib/access proto/net proto/schema controller/state/command controller/raft lib/iam lib/iam/rights proto/route "
                           "controller/state controller/state/db controller/core controller/core/scaling controller/state/watch",
     "controller/active": "lib/identity lib/risk lib/access lib/delivery/spec lib/archive lib/iam lib/iam/rights lib/dynamodb proto/wire proto/net proto/schema "
-                         "controller/core/balance controller/state/db lib/usage lib/analytics lib/team lib/oidc "
+                         "controller/core/balance controller/core/coordinator controller/state/command "
+                         "controller/state/db lib/usage lib/analytics lib/team lib/oidc "
                          "controller/context controller/core/election controller/core controller/core/lag controller/core/lease "
                          "controller/core/moves controller/state controller/core/scaling controller/state/secret lib/delivery/spec lib/flow",
     "controller/gateway/iam": "lib/oidc lib/access lib/aws lib/iam lib/iam/rights proto/schema",
     "controller/gateway/kms": "lib/access lib/aws lib/iam/rights controller/state controller/state/secret",
     "controller/gateway": "lib/oidc lib/access lib/aws lib/iam lib/iam/rights proto/net proto/schema controller/active controller/context "
                           "controller/gateway/iam controller/gateway/kms controller/state/db controller/state/secret lib/delivery/spec",
-    "controller/rpc": "lib/risk lib/kafka_topic controller/state/db "
+    "controller/rpc": "lib/risk controller/core/coordinator lib/kafka_topic controller/state/db "
                       "lib/access lib/iam lib/iam/rights lib/aws lib/delivery/spec lib/dynamodb lib/process proto/net proto/schema controller/active "
                       "controller/gateway controller/raft controller/context controller/core controller/core/lease controller/state controller/state/secret",
     "controller/server": "lib/process proto/rpc proto/net controller/raft controller/state/db controller/rpc controller/state/secret",
@@ -164,7 +167,7 @@ PUBLIC = ("lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/sql/value/rules.h",
           "apps/analytics/schedule/coordinator.h", "apps/analytics/schedule/shares.h", "apps/worker/turnstile.h",
           "client/admin/stream_details.h", "client/queue/on_behalf.h", "client/producer/marks.h", "client/producer/strict.h",
           "client/admin/app_group.h", "client/admin/stream_key.h", "client/consumer/memo.h", "lib/function/attempt.h",
-          "client/admin/audit.h",
+          "client/admin/audit.h", "client/admin/kafka_groups.h",
           "broker/stream/api/ordered.h", "broker/stream/shard/ordinals.h",
           "client/admin/empty_shard.h", "controller/active/sizes.h", "controller/active/providers.h", "controller/gateway/key_pairs.h",
           "controller/gateway/verifiers.h",
@@ -175,6 +178,7 @@ PUBLIC = ("lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/sql/value/rules.h",
           "broker/queue/core/salvage.h", "lib/flow/tracker.h", "lib/flow/counts.h", "lib/flow/flaws.h", "lib/flow/totals.h", "apps/worker/counts.h",
           "controller/state/db/flows.h", "lib/sql/record/nested.h", "lib/record/file/objects.h", "broker/stream/shard/due.h",
           "lib/usage/owner.h", "lib/usage/prices.h", "lib/record/file/text.h", "broker/stream/history/meter.h", "controller/state/db/usage.h",
+          "controller/active/kafka_groups.h", "controller/state/command/kafka_groups.h", "controller/state/db/kafka_groups.h",
           "controller/state/db/indexes.h", "controller/state/db/mentions.h", "controller/state/db/definition_tags.h", "proto/route/search.h",
           "broker/stream/api/partition.h", "broker/stream/shard/ordinals.h",
           "apps/delivery/catalog/commit.h")

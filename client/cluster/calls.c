@@ -158,10 +158,12 @@ static void on_reply(struct session_request *request, const struct session_reply
         if (status == STATUS_OK && !call->anybody) {
             cluster->active_hint = cluster->peers[call->peer]->id;
         }
-        struct cluster_reply final = {
-            .status = status,
-            .text = reply->error.text[0] != '\0' ? reply->error.text : status_text(status),
-            .body = call->parts.size > 0 ? buf_bytes(&call->parts) : reply->body};
+        struct cluster_reply final = {.status = status,
+                                      .text = reply->error.text[0] != '\0' ? reply->error.text
+                                                                           : status_text(status),
+                                      .body = call->parts.size > 0   ? buf_bytes(&call->parts)
+                                              : reply->body.size > 0 ? reply->body
+                                                                     : reply->attachment};
         finish(call, &final);
         return;
     }

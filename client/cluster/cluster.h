@@ -121,7 +121,7 @@ uint32_t cluster_node_id(const char *name, const char *prefix);
 struct cluster_reply {
     enum status status;
     const char *text;  /* a sentence when status is not OK */
-    struct bytes body; /* borrowed for the callback */
+    struct bytes body; /* or, if that is empty, the attachment; borrowed for the callback */
 };
 
 struct controller_peer;

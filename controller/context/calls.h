@@ -14,6 +14,7 @@
 #include "proto/schema/flow.pb-c.h"
 #include "proto/schema/history.pb-c.h"
 #include "proto/schema/identity.pb-c.h"
+#include "proto/schema/kafka_groups.pb-c.h"
 #include "proto/schema/keyring.pb-c.h"
 #include "proto/schema/lease.pb-c.h"
 #include "proto/schema/life.pb-c.h"

@@ -64,7 +64,7 @@ enum status pipeline_submit(struct pipeline *pipeline, const Weir__Command *comm
         return status;
     }
     *request = (struct pipeline_request){.packed = packed, .weight = weight, .done = done};
-    bool is_items = command->kind_case == WEIR__COMMAND__KIND_TABLE_WRITES;
+    bool is_items = command_is_of_items(command);
     list_push(is_items ? &pipeline->waiting_items : &pipeline->waiting, &request->node);
     pipeline->waiting_count++;
     pipeline->waiting_bytes += packed.size;

@@ -249,6 +249,17 @@ static void set_defaults(struct controller_options *options)
                                                  .subscriptions_max = 12500000,
                                                  .bytes = 512 << 20};
     }
+    if (options->kafka.groups_max == 0) {
+        options->kafka = (struct kafka_group_options){.groups_max = 100000,
+                                                      .group_members = 5000,
+                                                      .user_commits = 20000,
+                                                      .initial_delay_ms = 3000,
+                                                      .session_min_ms = 6000,
+                                                      .session_max_ms = 30 * 60 * 1000,
+                                                      .members_bytes = 128 << 20,
+                                                      .offsets_bytes = 256 << 20,
+                                                      .retention_ms = UINT64_C(7) * 24 * 3600000};
+    }
     if (options->replace_after_ms == 0) {
         options->replace_after_ms = CONTROLLER_REPLACE_AFTER_MS;
     }

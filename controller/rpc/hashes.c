@@ -14,6 +14,7 @@
 #include "controller/active/stamps.h"
 #include "controller/rpc/internal.h"
 #include "controller/state/db/indexes.h"
+#include "controller/state/db/kafka_groups.h"
 
 #define VERDICT_FILE "state-differs"
 
@@ -191,6 +192,8 @@ void hashes_applied(struct controller *c, uint64_t before)
     /* A digest reads all rows. Their size is the same for all who have applied this entry. */
     uint64_t bytes = db_tables_bytes(c->db) + db_queue_totals(c->db)->bytes +
                      db_topic_totals(c->db)->bytes + db_resource_count(c->db) * RESOURCE_BYTES;
+    const struct db_kafka_totals kafka = db_kafka_totals(c->db);
+    bytes += kafka.groups * RESOURCE_BYTES + kafka.member_bytes + kafka.offset_bytes;
     uint64_t every = c->options.compare_entries * (1 + bytes / STRETCH_BYTES);
     if (c->node->hash_job == NULL && db_meta(c->db)->applied_index / every != before / every) {
         job_start(c);

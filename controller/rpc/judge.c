@@ -8,6 +8,7 @@
 #include "controller/core/lease/lease.h"
 #include "controller/rpc/judgment.h"
 #include "lib/iam/rights/parameters.h"
+#include "proto/schema/kafka_groups.h"
 
 /* ---- applications ---- */
 
@@ -81,6 +82,26 @@ static bool judge_app_control(struct judgment *j, const Weir__AppControl *in)
     return judge_reject(j, STATUS_INVALID, "the controllers do not know this action");
 }
 
+/* ---- Kafka's groups ---- */
+
+static bool judge_kafka_group(struct judgment *j, const Weir__KafkaGroupControl *in)
+{
+    if (in->action == GROUP_ACTION(LIST)) {
+        return judge_no_more(j, ACCESS_OWN); /* its handler filters */
+    }
+    enum access_rule rule = kafka_action_only_reads(in->action)  ? ACCESS_kafka_DescribeGroup
+                            : in->action == GROUP_ACTION(DELETE) ? ACCESS_kafka_DeleteGroup
+                                                                 : ACCESS_kafka_AlterGroup;
+    const struct access_resource group = {.kind = ARN_GROUP, .name = in->group};
+    bool is_allowed =
+        judge_rule(j, rule, group) && (!in->force || judge_rule(j, ACCESS_kafka_AlterGroup, group));
+    for (size_t i = 0; i < in->n_topics && is_allowed; i++) {
+        is_allowed =
+            judge_rule(j, ACCESS_kafka_UseOffsets, rights_stream(j->c, in->topics[i]->stream));
+    }
+    return is_allowed;
+}
+
 /* ---- access keys ---- */
 
 /* As in IAM, the resource is the key's user. */
@@ -130,6 +151,8 @@ static bool judge_request(struct judgment *j, const void *in)
         return judge_lease_checkpoint(j, in);
     case RPC_APP_CONTROL:
         return judge_app_control(j, in);
+    case RPC_KAFKA_GROUP_CONTROL:
+        return judge_kafka_group(j, in);
     case RPC_KEY_CONTROL:
         return judge_key_control(j, in);
     case RPC_DEFINITION_CONTROL:
@@ -277,6 +300,8 @@ static bool may_console_send(enum rpc_method method, const void *in)
         return ((const Weir__QueueControl *)in)->action == WEIR__QUEUE_CONTROL__ACTION__LEDGERS;
     case RPC_TOPIC_CONTROL:
         return ((const Weir__TopicControl *)in)->action == WEIR__TOPIC_CONTROL__ACTION__STATUS;
+    case RPC_KAFKA_GROUP_CONTROL:
+        return kafka_action_only_reads(((const Weir__KafkaGroupControl *)in)->action);
     case RPC_WEB_IDENTITY:
         return true; /* the token decides */
     default:

@@ -1,8 +1,10 @@
 /* A controller's metrics: docs/reference/metrics.md has them all. And whether it is ready. */
 #include <stdio.h>
 
+#include "controller/active/kafka_groups.h"
 #include "controller/active/stamps.h"
 #include "controller/rpc/internal.h"
+#include "controller/state/db/kafka_groups.h"
 #include "lib/risk/risk.h"
 #include "proto/schema/cluster_limits.h"
 
@@ -150,6 +152,10 @@ static void write_limits(const struct controller *c, struct metrics *m)
         {"tables-bytes", db_tables_bytes(c->db), c->options.tables.bytes},
         {"queues-bytes", db_queue_totals(c->db)->bytes, c->options.queues_bytes},
         {"topics-bytes", db_topic_totals(c->db)->bytes, c->options.topics.bytes},
+        {"kafka-groups-max", db_kafka_totals(c->db).groups, c->options.kafka.groups_max},
+        {"kafka-members-bytes", kafka_members_bytes(c), c->options.kafka.members_bytes},
+        {"kafka-offsets-bytes", db_kafka_totals(c->db).offset_bytes,
+         c->options.kafka.offsets_bytes},
     };
     metrics_family(m, "weir_limit_used_ratio", METRIC_GAUGE,
                    "Fraction of a limit in use, by configuration key.");
@@ -205,6 +211,8 @@ static void write_metrics(void *context, struct metrics *m)
         write_brokers(c, m);
         write_work(c, m);
         tables_metrics(c, m);
+        kafka_groups_metrics(c, m);
+        kafka_commits_metrics(c, m);
         write_limits(c, m);
     }
 }

@@ -116,6 +116,25 @@ static const struct config_key keys[] = {
     KEY("lease-moves", CONFIG_U32, lease_moves, "0",
         "concurrent lease moves per application when rebalancing; 0: 2 percent of its leases, "
         "at least 4"),
+    KEY("kafka-groups-max", CONFIG_U32, kafka_groups_max, "100000",
+        "maximum number of Kafka groups"),
+    KEY("kafka-group-members-max", CONFIG_U32, kafka_group_members, "5000",
+        "maximum members of a Kafka group"),
+    KEY("kafka-members-bytes", CONFIG_BYTES, kafka_members_bytes, "128MiB",
+        "maximum total size of the members of all Kafka groups, with their assignments"),
+    KEY("kafka-offsets-bytes", CONFIG_BYTES, kafka_offsets_bytes, "256MiB",
+        "maximum total size of all committed offsets: 64 bytes each, and their metadata"),
+    KEY("kafka-offsets-retention", CONFIG_DURATION, kafka_retention_ms, "168h",
+        "how long offsets are kept without members or commits; at least as long as their "
+        "stream's records"),
+    KEY("kafka-user-commits", CONFIG_U32, kafka_user_commits, "20000",
+        "offsets that one user may commit per second; further commits wait"),
+    KEY("kafka-initial-rebalance-delay", CONFIG_DURATION, kafka_initial_delay_ms, "3s",
+        "how long an empty Kafka group waits for more members after the first has joined"),
+    KEY("kafka-session-timeout-min", CONFIG_DURATION, kafka_session_min_ms, "6s",
+        "shortest session.timeout.ms that a member may choose"),
+    KEY("kafka-session-timeout-max", CONFIG_DURATION, kafka_session_max_ms, "30m",
+        "longest session.timeout.ms that a member may choose"),
     AUDIT_CONFIG_KEYS,
     PROCESS_CONFIG_KEYS,
 };
@@ -161,6 +180,30 @@ NODISCARD static enum status check_topics(const struct server_config *c, struct 
                            url[strlen(url) - 1] == '/')) {
         return error_set(error, STATUS_INVALID,
                          "public-url: must be like https://HOST:PORT, without a slash at the end");
+    }
+    return STATUS_OK;
+}
+
+NODISCARD static enum status check_kafka(const struct server_config *c, struct error *error)
+{
+    const uint64_t day_ms = UINT64_C(24) * 3600000;
+    if (c->kafka_groups_max == 0 || c->kafka_group_members == 0 || c->kafka_user_commits == 0) {
+        return error_set(
+            error, STATUS_INVALID,
+            "kafka-groups-max, kafka-group-members-max and kafka-user-commits must not be 0");
+    }
+    if (c->kafka_retention_ms < 1000 || c->kafka_retention_ms > 36500 * day_ms) {
+        return error_set(error, STATUS_INVALID,
+                         "kafka-offsets-retention: must be between 1s and 100 years");
+    }
+    if (c->kafka_initial_delay_ms > 60000) {
+        return error_set(error, STATUS_INVALID, "kafka-initial-rebalance-delay: more than 1m");
+    }
+    if (c->kafka_session_min_ms < 100 || c->kafka_session_min_ms > c->kafka_session_max_ms ||
+        c->kafka_session_max_ms > day_ms) {
+        return error_set(error, STATUS_INVALID,
+                         "kafka-session-timeout-min and kafka-session-timeout-max: must be in "
+                         "this order, between 100ms and 24h");
     }
     return STATUS_OK;
 }
@@ -220,6 +263,7 @@ static enum status check(const void *config, struct error *error)
     }
     enum status named = check_names(c, error);
     named = named == STATUS_OK ? check_topics(c, error) : named;
+    named = named == STATUS_OK ? check_kafka(c, error) : named;
     named = named == STATUS_OK ? check_restore(c, error) : named;
     if (named != STATUS_OK) {
         return named;

@@ -134,6 +134,20 @@ static enum status check_certificate(const struct server *server, struct error *
     return STATUS_OK;
 }
 
+static struct kafka_group_options kafka_options_of(const struct server_config *config)
+{
+    return (struct kafka_group_options){.groups_max = config->kafka_groups_max,
+                                        .group_members = config->kafka_group_members,
+                                        .user_commits = config->kafka_user_commits,
+                                        .initial_delay_ms =
+                                            (uint32_t)config->kafka_initial_delay_ms,
+                                        .session_min_ms = (uint32_t)config->kafka_session_min_ms,
+                                        .session_max_ms = (uint32_t)config->kafka_session_max_ms,
+                                        .members_bytes = config->kafka_members_bytes,
+                                        .offsets_bytes = config->kafka_offsets_bytes,
+                                        .retention_ms = config->kafka_retention_ms};
+}
+
 static struct topic_options topic_options_of(const struct server_config *config)
 {
     return (struct topic_options){.shards = config->topic_shards,
@@ -209,6 +223,7 @@ static enum status open_controller(struct server *server, struct error *error)
         .queues_max = config->queues_max,
         .queues_bytes = config->queues_bytes,
         .topics = topic_options_of(config),
+        .kafka = kafka_options_of(config),
         .metrics_listen = config->metrics_listen,
         .audit_bytes = config->audit_bytes,
         .audit_stdout = config->audit_stdout,

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/config.h"
 #include "base/dev_cluster.h"
+#include "client/admin/kafka_groups.h"
 #include "lib/delivery/spec/spec.h"
 #include "lib/delivery/spec/target.h"
 
@@ -145,6 +146,26 @@ static void sweep_applications(struct sweep *s)
     weir_apps_free(list);
 }
 
+/* The next pass gets the further pages. */
+static void sweep_kafka_groups(struct sweep *s)
+{
+    const Weir__KafkaGroupReply *list = NULL, *reply = NULL;
+    Weir__KafkaGroupControl call = WEIR__KAFKA_GROUP_CONTROL__INIT;
+    call.action = GROUP_ACTION(LIST);
+    if (!is_listed(s, "Kafka groups",
+                   admin_kafka_groups(s->client, &call, 0, &s->arena, &list, &s->error))) {
+        return;
+    }
+    for (size_t i = 0; i < list->n_groups; i++) {
+        weir__kafka_group_control__init(&call);
+        call.action = GROUP_ACTION(DELETE);
+        call.group = list->groups[i]->name;
+        call.force = true;
+        note(s, "Kafka group", call.group,
+             admin_kafka_groups(s->client, &call, 0, &s->arena, &reply, &s->error));
+    }
+}
+
 static void change_key(struct sweep *s, const char *id, enum weir_ring_action action)
 {
     struct weir_ring_key_list *reply = NULL;
@@ -256,9 +277,9 @@ static void sweep_tables(struct sweep *s)
  * deletions that take time. What uses something is deleted before it. */
 bool dev_empty(const struct dev *dev, struct weir_client *client)
 {
-    static void (*const steps[])(struct sweep *) = {sweep_definitions,  sweep_topics, sweep_queues,
-                                                    sweep_streams,      sweep_iam,    sweep_tables,
-                                                    sweep_applications, sweep_keys};
+    static void (*const steps[])(struct sweep *) = {
+        sweep_definitions, sweep_topics,       sweep_queues,       sweep_streams, sweep_iam,
+        sweep_tables,      sweep_applications, sweep_kafka_groups, sweep_keys};
     enum { STEPS = sizeof(steps) / sizeof(*steps) };
     struct sweep s = {.dev = dev, .client = client};
     bool is_empty[STEPS] = {0};

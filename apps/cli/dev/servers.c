@@ -30,7 +30,8 @@ const struct dev_server_kind dev_servers[DEV_SERVERS] = {
 /* ---- configuration ---- */
 
 /* All servers stall together on a busy machine, which is no reason for a failover. */
-static const char controller_settings[] = "broker-timeout = 30s\n";
+static const char controller_settings[] = "broker-timeout = 30s\n"
+                                          "kafka-initial-rebalance-delay = 0ms\n";
 
 /* Journal files and ring are as small as the largest batch allows. */
 static const char broker_settings[] = "journal-file-bytes = 16MiB\n"

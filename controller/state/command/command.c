@@ -136,7 +136,7 @@ static enum status apply_list(struct db *db, uint64_t index, struct bytes entry,
     db_begin(db);
     results->only_items = true;
     for (size_t i = 0; i < list->n_commands; i++) {
-        results->only_items &= list->commands[i]->kind_case == WEIR__COMMAND__KIND_TABLE_WRITES;
+        results->only_items &= command_is_of_items(list->commands[i]);
         apply_one(db, list->commands[i], &results->result[i]);
         if (results->result[i].status == STATUS_NO_MEMORY) {
             db_abort(db, STATUS_NO_MEMORY, "out of memory");

@@ -58,6 +58,14 @@ enum {
 #define COMMAND_ACCOUNT "000000000000"
 #define COMMAND_REGION  "us-east-1"
 
+/* What clients may send without end, and what is therefore gathered and goes behind all else: writes
+ * of items, and all of Kafka's groups, which counts as such. */
+static inline bool command_is_of_items(const Weir__Command *command)
+{
+    return command->kind_case == WEIR__COMMAND__KIND_TABLE_WRITES ||
+           command->kind_case == WEIR__COMMAND__KIND_KAFKA_GROUPS;
+}
+
 /* One result per command, in order. A zeroed struct is empty. */
 struct command_results {
     struct db_result *result;

@@ -8,7 +8,6 @@
 #include "base/cleanup.h"
 #include "controller/state/command/archive.h"
 #include "controller/state/command/internal.h"
-#include "controller/state/command/kafka_topic.h"
 #include "controller/state/db/indexes.h"
 
 /* Adds to the drops what a configuration's brokers hold. */
@@ -57,7 +56,6 @@ static void delete_shard(const struct db_shard *shard, void *context)
 void command_drop_stream(struct db *db, struct db_stream *stream)
 {
     archive_save_stream(db, stream);
-    command_kafka_topic_ended(db, stream->id);
     stream->state = DB_STREAM_DELETING;
     db_stream_put(db, stream);
     db_reshard_delete(db, stream->id);

@@ -51,6 +51,7 @@
     X(definition, DEFINITION)                 \
     X(flows, FLOWS)                           \
     X(usage, USAGE)                           \
+    X(kafka_groups, KAFKA_GROUPS)             \
     X(table_control, TABLE_CONTROL)           \
     X(table_writes, TABLE_WRITES)             \
     X(rights, RIGHTS)                         \

@@ -12,12 +12,6 @@
 
 enum { ID_BYTES = 16, ID_STREAM_AT = 12 };
 
-void command_kafka_topic_ended(struct db *db, uint32_t stream)
-{
-    (void)db;
-    (void)stream;
-}
-
 bool kafka_topic_fixes_shards(const char *name, const Weir__StreamAttributes *attributes,
                               struct db_result *result)
 {
@@ -254,7 +248,6 @@ bool control_kafka(struct control *c)
         }
         weir__kafka_topic__free_unpacked(a->kafka, NULL);
         a->kafka = NULL;
-        command_kafka_topic_ended(c->db, c->stream.id);
     } else if (a->kafka == NULL && in->action != WEIR__KAFKA_CHANGE__ACTION__ON) {
         command_refuse(c->result, STATUS_NOT_FOUND, "Stream %s is not a Kafka topic.",
                        c->stream.name);
@@ -277,12 +270,6 @@ void kafka_topic_renew_id(struct db *db, Weir__StreamAttributes *attributes)
     }
 }
 
-static bool is_same_topic(const Weir__KafkaTopic *a, const Weir__KafkaTopic *b)
-{
-    return a != NULL && b != NULL &&
-           bytes_equal(bytes_of(a->id.data, a->id.len), bytes_of(b->id.data, b->id.len));
-}
-
 void kafka_topic_restore(struct db *db, const struct db_stream *stream,
                          const Weir__StreamAttributes *from)
 {
@@ -294,9 +281,6 @@ void kafka_topic_restore(struct db *db, const struct db_stream *stream,
     }
     if ((old->kafka == NULL && from->kafka == NULL) || stream->state == DB_STREAM_DELETING) {
         return;
-    }
-    if (!is_same_topic(old->kafka, from->kafka)) {
-        command_kafka_topic_ended(db, stream->id);
     }
     Weir__StreamAttributes merged = *old;
     merged.kafka = from->kafka;

@@ -18,9 +18,6 @@ void kafka_topic_renew_id(struct db *db, Weir__StreamAttributes *attributes);
 void kafka_topic_restore(struct db *db, const struct db_stream *stream,
                          const Weir__StreamAttributes *from);
 
-/* The stream is no topic any more, if it was one. */
-void command_kafka_topic_ended(struct db *db, uint32_t stream);
-
 /* Each returns true, and refuses with the reason, if the stream is such a topic. */
 bool kafka_topic_fixes_shards(const char *name, const Weir__StreamAttributes *attributes,
                               struct db_result *result);

@@ -105,6 +105,7 @@ static const struct since {
     {&weir__cmd_expire_shards__descriptor, 139 /* misdated_streams */, 6},
     {&weir__cmd_create_stream__descriptor, 161 /* allow_dead_broker */, 6},
     {&weir__command__descriptor, WEIR__COMMAND__KIND_USAGE, 7},
+    {&weir__command__descriptor, WEIR__COMMAND__KIND_KAFKA_GROUPS, 7},
     {&weir__cmd_flows__descriptor, 1020 /* usage */, 7},
     {&weir__flow_increment__descriptor, 1020 /* delivered_bytes */, 7},
     {&weir__flow_increment__descriptor, 1021 /* converted_bytes */, 7},

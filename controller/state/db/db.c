@@ -305,12 +305,25 @@ enum status db_upgrade(struct db *db, struct error *error)
     char sql[128];
     (void)snprintf(sql, sizeof(sql), "PRAGMA application_id = %d; PRAGMA user_version = %d;",
                    DB_APPLICATION_ID, DB_FORMAT);
-    const char *const steps[] = {"BEGIN",           db_schema,          db_schema_account,
-                                 db_schema_lineage, db_schema_leases,   db_schema_moves,
-                                 db_schema_disks,   db_schema_balance,  db_schema_definitions,
-                                 db_schema_tables,  db_schema_events,   db_schema_queues,
-                                 db_schema_topics,  db_schema_archive,  db_schema_flows,
-                                 db_schema_usage,   db_schema_mentions, sql,
+    const char *const steps[] = {"BEGIN",
+                                 db_schema,
+                                 db_schema_account,
+                                 db_schema_lineage,
+                                 db_schema_leases,
+                                 db_schema_moves,
+                                 db_schema_disks,
+                                 db_schema_balance,
+                                 db_schema_definitions,
+                                 db_schema_tables,
+                                 db_schema_events,
+                                 db_schema_queues,
+                                 db_schema_topics,
+                                 db_schema_archive,
+                                 db_schema_flows,
+                                 db_schema_usage,
+                                 db_schema_mentions,
+                                 db_schema_kafka_groups,
+                                 sql,
                                  "COMMIT"};
     for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
         if (sqlite3_exec(db->sql, steps[i], NULL, NULL, NULL) != SQLITE_OK) {
@@ -347,6 +360,7 @@ static enum status prepare_tables(struct db *db, struct error *error)
                      "SELECT 1 FROM key_uses, broker_disks, archive_rows, archive_deleted, "
                      "broker_listeners, flow_counts, flow_lanes, flow_minutes, flow_losses, "
                      "usage_resources, usage_rows, usage_marks, "
+                     "kafka_groups, kafka_members, kafka_offsets, kafka_totals, "
                      "streams INDEXED BY streams_by_state WHERE streams.state = 0 LIMIT 0; "
                      "SELECT 1 " DB_FROM_PASSWORDS " LIMIT 0; "
                      "SELECT 1 " DB_FROM_MENTIONS("topics", "row") " LIMIT 0",
