@@ -120,11 +120,11 @@ NODISCARD static enum status open_zstd(struct kafka_coder *coder, struct bytes i
 
 enum status kafka_decompress(struct kafka_coder *coder, struct bytes batch, struct bytes *out)
 {
-    static enum status (*const open[])(struct kafka_coder *,
-                                       struct bytes) = {[KAFKA_GZIP] = open_gzip,
-                                                        [KAFKA_SNAPPY] = open_snappy,
-                                                        [KAFKA_LZ4] = open_lz4,
-                                                        [KAFKA_ZSTD] = open_zstd};
+    static enum status (*const openers[])(struct kafka_coder *,
+                                          struct bytes) = {[KAFKA_GZIP] = open_gzip,
+                                                           [KAFKA_SNAPPY] = open_snappy,
+                                                           [KAFKA_LZ4] = open_lz4,
+                                                           [KAFKA_ZSTD] = open_zstd};
     const unsigned compression = get_be16(batch.data + AT_ATTRIBUTES) & ATTRIBUTE_COMPRESSION;
     const struct bytes in =
         bytes_of(batch.data + KAFKA_BATCH_HEADER_BYTES, batch.size - KAFKA_BATCH_HEADER_BYTES);
@@ -141,7 +141,7 @@ enum status kafka_decompress(struct kafka_coder *coder, struct bytes batch, stru
     coder->plain.size = 0;
     enum status status = buf_reserve(&coder->plain, KAFKA_PLAIN_BYTES_MAX + 1);
     if (status == STATUS_OK) {
-        status = open[compression](coder, in);
+        status = openers[compression](coder, in);
     }
     if (status == STATUS_OK) {
         *out = buf_bytes(&coder->plain);

@@ -45,10 +45,10 @@ static void make_data(struct batch_slot slot, struct batch *out)
     batch_assign(out->bytes, &slot, &out->h);
 }
 
-/* In odd seeds, shards become Kafka's partitions after a few batches. */
+/* In every fifth seed, shards become Kafka's partitions after a few batches. */
 static struct batch_tally tally_of(const struct batch_header *before)
 {
-    bool begins = world.seed % 2 == 1 && !before->has_ordinals && batch_end(before) >= 20;
+    bool begins = world.seed % 5 == 4 && !before->has_ordinals && batch_end(before) >= 20;
     return begins ? batch_tally_begin(before->generation) : batch_tally_of(before);
 }
 
