@@ -2,7 +2,7 @@
 
 #define ALL              .since = 0
 #define FROM(version)    .since = (version)
-#define UNTIL(version)   .before = (version) + 1
+#define UNTIL(version)   .before = ((version) + 1)
 #define NULLABLE         .is_nullable = true
 #define NULLABLE_FROM(v) .is_nullable = true, .null_since = (v)
 #define DEFAULT(number)  .preset = (number)

@@ -133,7 +133,7 @@ TEST(every_version_agrees_with_another_implementation)
     for (unsigned api = 0; api < KAFKA_APIS; api++) {
         for (int i = 2 * kafka_apis[api].lowest; i < 2 * (kafka_apis[api].highest + 1); i++) {
             char line[2048];
-            uint8_t request[sizeof(line) / 2], crc[4];
+            uint8_t request[sizeof(line) / 2], crc[4] = {0};
             struct arena arena = {0};
             struct walk w = {.arena = &arena, .version = (int16_t)(i / 2), .has_nulls = i % 2};
             assert_non_null(fgets(line, sizeof(line), vectors));
