@@ -78,8 +78,8 @@ MUTANTS = {
     "GROUP_FORGETS": Mutant(
         "controller/state/command/register_broker.c", "!db_disk_gen_is_taken(db, in->broker, claimed)", "true", unit("controller/state/command/disks")),
     "ORDINALS_ONLY_BY_GRANT": Mutant(
-        "broker/stream/shard/ordinals.c", "return out->has_ordinals ?", "out->has_ordinals = shard->wants_ordinals;\n    return out->has_ordinals ?",
-        unit("broker/stream/shard/ordinals")),
+        "broker/stream/shard/ordinals.c", "if (!out->has_ordinals && shard->wants_ordinals)",
+        "out->has_ordinals &= shard->wants_ordinals;\n    if (!out->has_ordinals && shard->wants_ordinals)", unit("broker/stream/shard/ordinals")),
     "ORDINALS_NOT_READ_AFTER_CUT": Mutant(
         "broker/stream/shard/ordinals.c", "has_batch && store_has_ordinals(store)", "false", unit("broker/stream/shard/ordinals")),
     "ORDINALS_NOT_RESUMED": Mutant(
@@ -87,7 +87,7 @@ MUTANTS = {
     "LINEAGE_SKIPS_ONCE": Mutant(
         "proto/wire/batch.c", "(generation - before->generation) *", "(generation > before->generation) *", unit("broker/stream/shard/ordinals")),
     "DIRECTORY_NOT_RAISED": Mutant(
-        "broker/storage/log/identity.c", "store_raise_format(store, DIRECTORY_WITH_ORDINALS)", "STATUS_OK", unit("broker/storage/log/crash")),
+        "broker/storage/log/identity.c", "store_raise_format(store, DIRECTORY_WITH_ORDINALS)", "STATUS_OK", unit("broker/stream/shard/ordinals")),
     "PARENT_NOT_ASKED": Mutant(
         "broker/queue/router/send.c", "is_fifo ? 0 :", "is_fifo ? row->n_layouts - 1 :", unit("broker/queue/router/send")),
     "WAIT_OUTLIVES_EPOCH": Mutant(

@@ -44,7 +44,11 @@ enum status ordinals_before_epoch(struct shard *shard, struct batch_tally *out)
         *out = has_batch || is_tally_known(shard) ? batch_tally_begin(shard->log_generation)
                                                   : tally_of_unknown_past(shard);
     }
-    return out->has_ordinals ? store_require_ordinals(store) : STATUS_OK;
+    enum status status = out->has_ordinals ? store_require_ordinals(store) : STATUS_OK;
+    if (status == STATUS_IO) {
+        shards_fail(shard->set, status, "identity");
+    }
+    return status;
 }
 
 struct shard_places *ordinals_places(struct shard *shard)
