@@ -63,6 +63,24 @@ static void judge_warm_throughput(struct judge *judge, const char *metrics)
     }
 }
 
+static void judge_uncompacted(struct judge *judge, const char *metrics)
+{
+    char stream[PROM_LABEL_BYTES], size[TEXT_SIZE_BYTES];
+    double bytes = 0;
+    while (prom_next(&metrics, "weir_stream_uncompacted_bytes", "stream", stream, &bytes)) {
+        if (bytes >= 1024.0 * 1024 * 1024) {
+            text_size((uint64_t)bytes, size);
+            judge_add(
+                judge,
+                ABOUT(CODE(topic_not_compacted), "stream", stream, "weirctl stream describe "),
+                WARNING,
+                "if old records may expire, set cleanup.policy=compact,delete with weirctl stream kafka",
+                "stream %s has %s and keeps growing: with cleanup.policy=compact, Weir keeps every record",
+                stream, size);
+        }
+    }
+}
+
 static void judge_teams(struct judge *judge, const char *metrics)
 {
     static const char metric[] = "weir_team_quota_used_ratio", command[] = "weirctl team describe ";
@@ -143,6 +161,7 @@ void judge_resources(struct judge *judge, const char *name, const char *metrics)
     if (strcmp(judge_kind_of(name), "controller") == 0) {
         judge_controller_space(judge, name, metrics);
         judge_warm_throughput(judge, metrics);
+        judge_uncompacted(judge, metrics);
         judge_teams(judge, metrics);
         judge_history_divisor(judge, name, metrics);
     }

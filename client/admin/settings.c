@@ -18,11 +18,17 @@ void weir_stream_settings_free(struct weir_stream_settings *settings)
 struct whole_settings {
     struct weir_stream_settings settings; /* first: callers get its address */
     uint32_t retention_mib;
+    enum weir_kafka_state kafka;
 };
 
 uint32_t weir_stream_settings_retention_mib(const struct weir_stream_settings *settings)
 {
     return ((const struct whole_settings *)settings)->retention_mib;
+}
+
+enum weir_kafka_state weir_stream_settings_kafka(const struct weir_stream_settings *settings)
+{
+    return ((const struct whole_settings *)settings)->kafka;
 }
 
 struct asking {
@@ -63,6 +69,9 @@ static enum status fill(struct broker_calls *all, const struct cluster *cluster,
     }
     struct whole_settings *result = CONTAINER_OF(all, struct asking, calls)->result;
     result->retention_mib = from->retention_mib;
+    result->kafka = from->kafka == NULL      ? WEIR_KAFKA_OFF
+                    : from->kafka->keeps_all ? WEIR_KAFKA_KEEPS_ALL
+                                             : WEIR_KAFKA_ON;
     result->settings = (struct weir_stream_settings){
         .on_demand = from->mode == WEIR__STREAM_MODE__STREAM_ON_DEMAND,
         .encryption_key = from->encrypted ? copy(arena, from->key_id) : "",

@@ -65,6 +65,8 @@ void balance_metrics(const struct controller *c, struct metrics *m);
 
 /* Nothing unless we are active, and there is an archive. */
 void archive_metrics(const struct controller *c, struct metrics *m);
+/* The name of a running archivist that cannot read the batches of Kafka topics, or NULL. */
+const char *archive_worker_without_ordinals(const struct controller *c);
 /* Of streams and applications. */
 void sizes_metrics(const struct controller *c, struct metrics *m);
 /* A shard's records from `offset` on, and the age of the first; 0 until its leader has reported. */

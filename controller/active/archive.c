@@ -196,6 +196,7 @@ static bool take_sync(struct controller *c, const Weir__ArchiveSync *in)
     worker->gone_ms = controller_now(c) + (in->is_leaving ? 0 : GONE_MS);
     worker->failing_ms = in->failing_ms;
     worker->is_withheld = in->is_withheld;
+    worker->knows_ordinals = in->knows_ordinals;
     (void)snprintf(worker->error, sizeof(worker->error), "%s", in->error);
     (void)snprintf(worker->delete_error, sizeof(worker->delete_error), "%s", in->delete_error);
     worker->flush_ms = in->flush_ms;
@@ -218,6 +219,17 @@ static bool take_sync(struct controller *c, const Weir__ArchiveSync *in)
         duty_by(c, DUTY_ARCHIVE, controller_now(c));
     }
     return true;
+}
+
+const char *archive_worker_without_ordinals(const struct controller *c)
+{
+    const struct archive *a = own(c);
+    for (size_t i = 0; i < a->count; i++) {
+        if (archive_worker_is_here(c, &a->workers[i]) && !a->workers[i].knows_ordinals) {
+            return a->workers[i].name;
+        }
+    }
+    return NULL;
 }
 
 /* ---- ARCHIVE_SYNC ---- */
@@ -360,6 +372,10 @@ void handle_archive_sync(struct controller *c, struct session_call *call, Weir__
     if (in->worker[0] == '\0' || strlen(in->worker) >= ARCHIVE_WORKER_BYTES) {
         session_reply_error(call, STATUS_INVALID, NULL, "a worker's name has 1 to %d characters",
                             ARCHIVE_WORKER_BYTES - 1);
+    } else if (!in->knows_ordinals && watch_settings(c->watch)->has_kafka) {
+        session_reply_error(
+            call, STATUS_UNSUPPORTED, NULL,
+            "this cluster has had Kafka topics, whose records an archivist of 1.1 or older would take for damage: upgrade it");
     } else if (!take_sync(c, in)) {
         session_reply_error(call, STATUS_LIMIT, NULL, "an archive has at most %d workers",
                             WORKERS_MAX);

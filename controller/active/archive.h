@@ -32,7 +32,7 @@ struct archive_worker {
     char name[ARCHIVE_WORKER_BYTES];
     char error[ERROR_TEXT_BYTES], delete_error[ERROR_TEXT_BYTES];
     uint64_t failing_ms;
-    bool is_withheld;
+    bool is_withheld, knows_ordinals;
     uint64_t gone_ms, reported_ms;  /* controller_now(): when it counts as gone; its last reports */
     struct archive_report *reports; /* by stream */
     size_t report_count;

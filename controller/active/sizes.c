@@ -154,6 +154,14 @@ static void write_streams(const struct controller *c, struct metrics *m)
             }
         }
     }
+    metrics_family(m, "weir_stream_uncompacted_bytes", METRIC_GAUGE,
+                   "Size of a Kafka topic with cleanup.policy=compact, which keeps every record.");
+    for (size_t i = 0; c->active && i < count; i++) {
+        const Weir__KafkaTopic *topic = watch_attributes(c->watch, streams[i]->id)->kafka;
+        if (topic != NULL && topic->keeps_all && streams[i]->state != DB_STREAM_DELETING) {
+            metrics_put(m, (double)size_of(c, streams[i]).bytes, "stream", streams[i]->name, NULL);
+        }
+    }
 }
 
 /* ---- applications ---- */

@@ -73,7 +73,8 @@ static bool changes_escrowed_rows(const Weir__Command *command)
            (kind == WEIR__COMMAND__KIND_ARCHIVE && changes_archive_rows(command->archive)) ||
            (kind == WEIR__COMMAND__KIND_QUEUE && command->queue->escrow == NULL) ||
            (kind == WEIR__COMMAND__KIND_STREAM_CONTROL &&
-            command->stream_control->control->kind_case == WEIR__STREAM_CONTROL__KIND_ENCRYPTION);
+            (command->stream_control->control->kind_case == WEIR__STREAM_CONTROL__KIND_ENCRYPTION ||
+             command->stream_control->control->kind_case == WEIR__STREAM_CONTROL__KIND_KAFKA));
 }
 
 enum status command_submit(struct controller *c, Weir__Command *command, uint32_t weight,

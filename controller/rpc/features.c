@@ -35,5 +35,13 @@ enum status brokers_check_feature(const struct controller *c, enum broker_featur
                              brokers[i].id, what);
         }
     }
+    const char *worker =
+        feature == FEATURE_KAFKA && !is_used ? archive_worker_without_ordinals(c) : NULL;
+    if (worker != NULL) {
+        return error_set(
+            error, STATUS_UNSUPPORTED,
+            "the archivist %.100s runs an older version, which does not know %s: upgrade it first",
+            worker, what);
+    }
     return STATUS_OK;
 }

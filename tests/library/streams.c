@@ -89,6 +89,12 @@ CASE(a_stream_becomes_a_kafka_topic)
     assert_int_equal(weir_stream_partitions(stream), 1);
     assert_int_equal(stream->retention_hours, 48);
     weir_stream_free(stream);
+    for (enum weir_kafka_state cached = WEIR_KAFKA_OFF; cached != WEIR_KAFKA_ON; pause_or_fail()) {
+        struct weir_stream_settings *settings;
+        OK(weir_stream_settings_cached(client, "kafka", 0, &settings, &why));
+        cached = weir_stream_settings_kafka(settings);
+        weir_stream_settings_free(settings);
+    }
     OK(weir_stream_delete(client, "kafka", true, 0, &why));
 }
 

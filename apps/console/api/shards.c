@@ -322,8 +322,8 @@ void handle_timeline(struct call *call)
         !call_require(call, ACCESS_kinesis_GetShardIterator, "stream", stream->name)) {
         return;
     }
-    uint64_t oldest_ms =
-        max_u64(stream->created_ms, call->as_of_ms - (uint64_t)stream->retention_hours * HOUR_MS);
+    uint64_t kept_ms = min_u64(call->as_of_ms, (uint64_t)stream->retention_hours * HOUR_MS);
+    uint64_t oldest_ms = max_u64(stream->created_ms, call->as_of_ms - kept_ms);
     uint64_t from_ms = params_number(&call->params, "from_ms", oldest_ms);
     uint64_t to_ms =
         max_u64(params_number(&call->params, "to_ms", clock_unix_ms() + 1), from_ms + 1);

@@ -150,6 +150,10 @@ static void write_settings(struct call *call, const char *name)
                   !is_known             ? NULL
                   : settings->on_demand ? "on-demand"
                                         : "provisioned");
+    static const char *const kafka_states[] = {
+        [WEIR_KAFKA_OFF] = "off", [WEIR_KAFKA_ON] = "on", [WEIR_KAFKA_KEEPS_ALL] = "compact"};
+    json_nonempty(json, "kafka",
+                  is_known ? kafka_states[weir_stream_settings_kafka(settings)] : NULL);
     json_nonempty(json, "encryption_key", is_known ? settings->encryption_key : NULL);
     json_nonzero(json, "retention_bytes",
                  is_known ? (uint64_t)weir_stream_settings_retention_mib(settings) << 20 : 0);

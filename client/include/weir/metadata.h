@@ -59,6 +59,13 @@ void weir_stream_settings_free(struct weir_stream_settings *settings); /* NULL i
 /* As weir_stream_retention_mib(). */
 uint32_t weir_stream_settings_retention_mib(const struct weir_stream_settings *settings);
 
+enum weir_kafka_state {
+    WEIR_KAFKA_OFF,
+    WEIR_KAFKA_ON,        /* the stream is a topic: see weir_stream_kafka() */
+    WEIR_KAFKA_KEEPS_ALL, /* one with cleanup.policy=compact, whose records never expire */
+};
+enum weir_kafka_state weir_stream_settings_kafka(const struct weir_stream_settings *settings);
+
 /* NOT_FOUND: no such stream. */
 WEIR_NODISCARD enum weir_status weir_stream_settings_cached(struct weir_client *client,
                                                             const char *name, uint32_t timeout_ms,

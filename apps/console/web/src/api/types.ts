@@ -33,7 +33,7 @@ export type ClusterEvent = { time_ms: number; ongoing: boolean; by: string | nul
 export type Log = { /** oldest first */ lines: string[] };
 export type Streams = Paged & { streams: StreamRow[] };
 export type StreamRow = Rates & { name: string; state: string; /** open shards */ shard_count: number | null; /** those of them without a leader or a majority */ unavailable_shards: number | null; bytes: number | null; records: number | null; records_is_upper_bound: boolean; last_write_ms: number | null; consumers: number | null; lag_ms: number | null; lag_app: string | null; /** bytes in per second: 15 values over the last 5 minutes */ spark: (number | null)[] };
-export type Stream = StreamRow & { arn: string; created_ms: number; retention_hours: number; mode: "provisioned" | "on-demand" | null; encryption_key: string | null; max_record_bytes: number | null; /** of each shard; null: any size */ retention_bytes: number | null; limits: Limits; tags: Tag[] | null; deliveries: string[] | null };
+export type Stream = StreamRow & { arn: string; created_ms: number; retention_hours: number; mode: "provisioned" | "on-demand" | null; encryption_key: string | null; max_record_bytes: number | null; /** of each shard; null: any size */ retention_bytes: number | null; /** compact: a topic that keeps every record */ kafka: "off" | "on" | "compact" | null; limits: Limits; tags: Tag[] | null; deliveries: string[] | null };
 export type Limits = { write_bytes: number | null; write_records: number | null; /** all per shard and second; null: none, or unknown */ read_bytes: number | null };
 export type Tag = { key: string; value: string };
 export type Shards = { limits: Limits; shards: ShardRow[] };
@@ -158,6 +158,8 @@ export interface Routes {
   "PUT /streams/:stream/retention": { path: { stream: string }; params: { retention: string }; reply: Envelope & Done };
   "PUT /streams/:stream/retention-size": { path: { stream: string }; params: { size: string }; reply: Envelope & Done };
   "PUT /streams/:stream/mode": { path: { stream: string }; params: { mode: "provisioned" | "on-demand" }; reply: Envelope & Done };
+  "PUT /streams/:stream/kafka": { path: { stream: string }; params: Record<never, never>; reply: Envelope & Done };
+  "DELETE /streams/:stream/kafka": { path: { stream: string }; params: Record<never, never>; reply: Envelope & Done };
   "PUT /streams/:stream/limits": { path: { stream: string }; params: { write_bytes?: string; write_records?: string; read_bytes?: string; read_calls?: string }; reply: Envelope & Done };
   "PUT /streams/:stream/record-size": { path: { stream: string }; params: { size: string }; reply: Envelope & Done };
   "PUT /streams/:stream/encryption": { path: { stream: string }; params: { key?: string }; reply: Envelope & Done };
@@ -266,6 +268,8 @@ export const commands = {
   "PUT /streams/:stream/retention": "weirctl stream retention {stream} {retention}",
   "PUT /streams/:stream/retention-size": "weirctl stream retention-size {stream} {size}",
   "PUT /streams/:stream/mode": "weirctl stream mode {stream} {mode}",
+  "PUT /streams/:stream/kafka": "weirctl stream kafka {stream} on",
+  "DELETE /streams/:stream/kafka": "weirctl stream kafka {stream} off",
   "PUT /streams/:stream/limits": "weirctl stream limits {stream}",
   "PUT /streams/:stream/record-size": "weirctl stream record-size {stream} {size}",
   "PUT /streams/:stream/encryption": "weirctl stream encrypt {stream}",

@@ -26,7 +26,7 @@ function useHotSpot(stream: string, shards: ShardRow[]): Pin | undefined {
   return hot && data && diagnose(hot.shard, data);
 }
 
-function Shards({ stream, shards }: { stream: string; shards: ShardRow[] }) {
+function Shards({ stream, shards, isTopic }: { stream: string; shards: ShardRow[]; isTopic: boolean }) {
   const [by] = useParam("by", "load");
   const [zoom, setZoom] = useParam("zoom");
   const [selected, select] = useParam("shard");
@@ -35,8 +35,9 @@ function Shards({ stream, shards }: { stream: string; shards: ShardRow[] }) {
   const hotSpot = useHotSpot(stream, shards);
   const measure = useMemo(() => measureOf(by, shards), [by, shards]);
   const marked = useMemo(() => located?.shards ?? (selected ? [Number(selected)] : []), [located, selected]);
+  const others = isTopic ? " Kafka's clients choose a shard themselves." : "";
   const pin = located
-    ? { hashKey: located.hash_key, text: `"${key}" goes to shard ${located.shards.at(-1)}.` }
+    ? { hashKey: located.hash_key, text: `"${key}" goes to shard ${located.shards.at(-1)}.${others}` }
     : hotSpot;
   return (
     <>
@@ -66,7 +67,7 @@ function Shards({ stream, shards }: { stream: string; shards: ShardRow[] }) {
       </Card>
       <Card flush>
         <ShardTable
-          shards={located ? shards.filter(({ shard }) => marked.includes(shard)) : shards}
+          shards={located && !isTopic ? shards.filter(({ shard }) => marked.includes(shard)) : shards}
           selected={selected}
         />
       </Card>
@@ -75,9 +76,10 @@ function Shards({ stream, shards }: { stream: string; shards: ShardRow[] }) {
   );
 }
 
-export function ShardsTab({ stream: { name, shard_count } }: { stream: Stream }) {
+export function ShardsTab({ stream: { name, shard_count, kafka } }: { stream: Stream }) {
   const [by, setBy] = useParam("by", "load");
   const [key, setKey] = useParam("key");
+  const isTopic = kafka === "on" || kafka === "compact";
   const shards = useApi(
     "GET /streams/:stream/shards",
     { stream: name },
@@ -89,10 +91,10 @@ export function ShardsTab({ stream: { name, shard_count } }: { stream: Stream })
         <Filter label="Locate a partition key" value={key} onChange={setKey} />
         <Segmented label="Colour by" options={MEASURES} value={by} onChange={setBy} />
         <div className="end">
-          <Reshard stream={name} shards={shard_count} />
+          {isTopic ? "The shards of a Kafka topic are fixed." : <Reshard stream={name} shards={shard_count} />}
         </div>
       </div>
-      <Loaded of={shards}>{(data) => <Shards stream={name} shards={data.shards} />}</Loaded>
+      <Loaded of={shards}>{(data) => <Shards stream={name} shards={data.shards} isTopic={isTopic} />}</Loaded>
     </>
   );
 }

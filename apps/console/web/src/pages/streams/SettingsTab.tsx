@@ -50,7 +50,7 @@ function Retention({ stream: { name: stream, retention_hours } }: Props) {
           <Field
             label="Retention"
             required
-            hint="1h to 365d; if archived, up to 10y or forever. Older records are deleted for good."
+            hint="1h to 365d; if archived or a Kafka topic, up to 10y or forever. Older records are deleted for good."
             {...bind("retention")}
           />
         )}
@@ -88,6 +88,38 @@ function Mode({ stream: { name: stream, mode } }: Props) {
       >
         <p>An on-demand stream splits and merges its shards with the load. A provisioned one keeps those it has.</p>
       </Action>
+    </Setting>
+  );
+}
+
+const KAFKA_STATES = {
+  off: "Off",
+  on: "A topic, with a partition for each open shard",
+  compact: "A topic with cleanup.policy=compact: every record is kept forever, and tombstones erase nothing",
+};
+
+function Kafka({ stream: { name: stream, kafka } }: Props) {
+  return (
+    <Setting label="Kafka" value={kafka && KAFKA_STATES[kafka]}>
+      {kafka === "off" && (
+        <Action {...CHANGE} title="Switch Kafka on" route="PUT /streams/:stream/kafka" args={() => ({ stream })}>
+          <p>
+            Kafka's clients see a topic that begins with the next record. The stream cannot be resharded while it is a
+            topic, and no server can go back to release 1.1 afterwards.
+          </p>
+        </Action>
+      )}
+      {kafka && kafka !== "off" && (
+        <Action
+          {...CHANGE}
+          title="Switch Kafka off"
+          route="DELETE /streams/:stream/kafka"
+          args={() => ({ stream })}
+          confirm={stream}
+        >
+          <p>This removes the topic and its groups' offsets. The records stay, but are not in a later topic.</p>
+        </Action>
+      )}
     </Setting>
   );
 }
@@ -278,6 +310,7 @@ export function SettingsTab({ stream }: Props) {
         <RetentionSize stream={stream} />
         <Archived stream={stream} />
         <Mode stream={stream} />
+        <Kafka stream={stream} />
         <Limits stream={stream} />
         <RecordSize stream={stream} />
         <Encryption stream={stream} />
