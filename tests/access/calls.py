@@ -1,9 +1,9 @@
 """All calls, as pytest's parameters."""
 import pytest
 
-from . import aws_calls, native_calls
+from . import aws_calls, kafka_calls, native_calls
 
-CALLS = [*aws_calls.all_calls(), *native_calls.all_calls()]
+CALLS = [*aws_calls.all_calls(), *native_calls.all_calls(), *kafka_calls.all_calls()]
 
 
 def cases(wanted=lambda call: True, group=None):

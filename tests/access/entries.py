@@ -19,6 +19,7 @@ from .resources import KINDS, RECORD
 from .rules import METHODS, RULES
 
 OK, DENIED, ABSENT, FAILED = "ok", "denied", "absent", "failed"
+TOPIC_AUTHORIZATION_FAILED, GROUP_AUTHORIZATION_FAILED = 29, 30
 TAGGING, UNTAGGING = {"aws:RequestTag/a": "b", "aws:TagKeys": "a"}, {"aws:TagKeys": "name"}
 service_model = functools.cache(botocore.session.get_session().get_service_model)
 
@@ -158,3 +159,31 @@ class Frame(Call):
             wire.send(frame(CALL, 2, METHODS[method].number, encode(request)))
             status, body, attachment = next(reply[3:] for reply in iter(wire.read_frame, None) if reply[:2] == (REPLY, 2))
         return DENIED if STATUS.get(status) == "DENIED" else OK, f"{STATUS.get(status, status)} {(body + attachment).decode('latin-1')}"
+
+
+def error_codes(message):
+    """Of a response of Kafka's protocol, as a dictionary, and of all its parts."""
+    for name, item in message.items():
+        if name == "error_code":
+            yield item
+        for part in item if isinstance(item, list) else []:
+            yield from error_codes(part) if isinstance(part, dict) else []
+
+
+@dataclasses.dataclass
+class KafkaRequest(Call):
+    """`what` begins with the request's name. It goes to the broker that is responsible for its group or topic."""
+    fields: object = None
+    is_native = False
+
+    def request(self, scene):
+        names = {name for _, name in self.needs()}
+        fields = scene.fill(self.fields)
+        broker = scene.kafka_group.broker if "kafka_group" in names else scene.kafka_topic.broker if "kafka_topic" in names else 1
+        return [broker, fields]
+
+    def send(self, site, request):
+        with site.kafka_of(site.user) as kafka:
+            response = kafka.connect(request[0]).call(self.what.split()[0], **request[1]).to_dict()
+        codes = set(error_codes(response)) - {0}
+        return DENIED if codes & {TOPIC_AUTHORIZATION_FAILED, GROUP_AUTHORIZATION_FAILED} else FAILED if codes else OK, str(response)

@@ -315,6 +315,36 @@ class Scene(contextlib.ExitStack):
         self.admin.sns.subscribe(TopicArn=self.topic.arn, Protocol="http", Endpoint=self.url)
         return self.site.wait(lambda: [request for request in self.site.server.requests if self.topic.arn.encode() in request.body])[0].json()["Token"]
 
+    # ---- Kafka ----
+
+    @resource("STREAM")
+    def kafka_topic(self):
+        stream = self.create_stream("stream")
+        self.run(f"weirctl stream kafka {stream} on")
+        self.settled(stream)
+        stream.broker = self.site.kafka.leader_id(self.site.kafka.wait_for_topic(stream.name))
+        return stream
+
+    kafka_record = value(lambda self: self.admin.kinesis.put_record(StreamName=self.kafka_topic.name, PartitionKey="k", Data=RECORD))
+
+    def group_offsets(self, group):
+        return self.site.ask_kafka("OffsetFetch", group_id=group.name, topics=None).to_dict()["topics"]
+
+    @resource("GROUP")
+    def kafka_group(self):
+        """It has an offset."""
+        ask = self.site.ask_kafka
+        group = self.named("kafka", "group/", lambda group: [self.group_offsets(group), ask("DescribeGroups", groups=[group.name]).to_dict()])
+        group.broker = ask("FindCoordinator", key=group.name, key_type=0).node_id
+        ask("OffsetCommit", group_id=group.name, generation_id_or_member_epoch=-1, member_id="", topics=[
+            {"name": self.kafka_topic.name, "partitions": [{"partition_index": 0, "committed_offset": 0, "committed_metadata": ""}]}])
+        assert self.group_offsets(group)
+        return group
+
+    kafka_join = value(lambda self: {"group_id": self.kafka_group.name, "member_id": "", "group_instance_id": "static", "protocol_type": "any",
+                                     "session_timeout_ms": 300000, "rebalance_timeout_ms": 300000, "protocols": [{"name": "a", "metadata": b""}]})
+    kafka_member = value(lambda self: self.site.ask_kafka("JoinGroup", **self.kafka_join))
+
     # ---- deliveries ----
 
     def definition(self, service, prefix, suffix=""):

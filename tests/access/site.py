@@ -13,11 +13,13 @@ from console_client import Browser
 from wire import Wire
 
 from harness import Administrator, wait_until
+from harness.kafka_clients import Kafka
 
 from .resources import RECORD, Scene
 
 CLUSTER = {"controllers": 1, "deliveries": 1, "analysts": 1, "archivists": 0, "console": True,
            "settings": ["limit-read-calls=0", "limit-iterator-calls=0"]}
+WITH_KAFKA = CLUSTER | {"kafka": True}  # which no release has
 # Where no API shows all of a resource. The user's own policy changes with every attempt.
 STORED = {"rights": "SELECT * FROM rights WHERE name != 'user'",
           "access_keys": "SELECT * FROM access_keys",
@@ -82,6 +84,18 @@ class Site:
         browser = Browser(self.cluster.env["WEIR_CONSOLE_URL"], self.user.key, checks_types=False)  # it may be of a release
         yield browser
         browser("DELETE /session")
+
+    @functools.cached_property
+    def kafka(self):
+        """The administrator's clients."""
+        return Kafka.of(self.cluster, self.admin.key)
+
+    def kafka_of(self, user):
+        return Kafka(self.kafka.bootstrap, self.kafka.ca, user.key)
+
+    def ask_kafka(self, api, broker=1, **fields):
+        with self.kafka_of(self.admin) as kafka:
+            return kafka.connect(broker).call(api, **fields)
 
     def wire(self, process):
         home, name = pathlib.Path(self.cluster.dir), self.user.name

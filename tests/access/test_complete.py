@@ -1,18 +1,17 @@
-"""Every need of a rule, AWS operation, native method and route has a call, or a reason here."""
+"""Every need of a rule, AWS operation, native method, route and request of Kafka's has a call, or a reason here."""
 import fnmatch
 
 import pytest
 from console_client import ROUTES
 
 from .calls import CALLS
-from .entries import Frame, Route, service_model
-from .rules import RULES, USER_METHODS, aws_operations
+from .entries import Frame, KafkaRequest, Route, service_model
+from .rules import RULES, USER_METHODS, aws_operations, find
 
 pytestmark = pytest.mark.main
 
 UNREACHED_NEEDS = {
     "* SOURCE STREAM_QUEUE": "no client creates a delivery from a queue over a stream",
-    "kafka_* *": "no listener serves these requests yet",
     "kinesisanalytics_*InputProcessingConfiguration * STREAM": "these operations are always rejected",
     "kinesisanalytics_*ReferenceDataSource * STREAM": "the API cannot add a reference table",
     "sts_AssumeRoleWithWebIdentity *": "no user's policy counts, which test_effects.py shows",
@@ -21,6 +20,7 @@ UNREACHED_NEEDS = {
 ROUTES_OF_EVERY_USER = {"POST /session", "GET /session", "DELETE /session", "POST /links", "POST /may", "POST /sql/check", "GET /live",
                         "DELETE /live/:live/watches/:watch", "GET /sso", "POST /sso"}
 METHODS_OF_EVERY_USER = {"HELLO", "ACT_AS", "ALLOCATE_PRODUCERS", "SUBSCRIBE_CREDIT", "GET_IDENTITY", "WEB_IDENTITY"}
+KAFKA_REQUESTS_OF_EVERY_USER = {"ApiVersions", "SaslHandshake", "SaslAuthenticate", "DescribeCluster", "InitProducerId"}
 # The methods without one fixed rule, and the start of a call that sends each.
 SENDERS = {
     "EVENTS": "weirctl events", "LAG_HISTORY": "GET /history of=app",
@@ -54,4 +54,9 @@ def test_every_route_has_a_call():
 def test_every_method_has_a_call():
     sent = {call.what.split()[0] for call in CALLS if isinstance(call, Frame)}
     sent |= {method for method, start in SENDERS.items() if any(call.what.startswith(start) for call in CALLS)}
-    assert USER_METHODS.keys() - sent == METHODS_OF_EVERY_USER | {"KAFKA_GROUP_CONTROL"}  # until the scenes have a group
+    assert USER_METHODS.keys() - sent == METHODS_OF_EVERY_USER
+
+
+def test_every_kafka_request_has_a_call():
+    sent = {call.what.split()[0] for call in CALLS if isinstance(call, KafkaRequest)}
+    assert set(find(r'API\(\w+, \w+, "(\w+)"', "broker/kafka/wire/messages.def")) - sent == KAFKA_REQUESTS_OF_EVERY_USER

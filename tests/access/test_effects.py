@@ -16,9 +16,9 @@ from .entries import DENIED, OK
 from .native_calls import frames
 from .people import EVERYTHING, MARKS, create_people, data_key, marked, marks_in
 from .resources import ITEM, KINDS, Resource, Scene, read, value
-from .site import CLUSTER
+from .site import WITH_KAFKA
 
-pytestmark = pytest.mark.cluster(**CLUSTER)
+pytestmark = pytest.mark.cluster(**WITH_KAFKA)
 
 # The frames of calls.py are incomplete where commands send the same methods. These show what a command might not print.
 AT_LEADER = {"given": ("record", "weirctl leader move {stream} 0 broker-1"), "changes": None}
@@ -34,7 +34,9 @@ CONTROLS = {"kinesis_GetRecords": "records", "weir get {stream}": "records", "GE
             "kinesis_DeregisterStreamConsumer": "-readers", "kinesis_DeleteQueue": "-readers", "kinesis_DeleteChannel": "-readers",
             "firehose_DeleteDeliveryStream": "-deliveries", "weirctl delivery delete {delivery}": "-deliveries",
             "lambda_DeleteEventSourceMapping": "-mappings", "weirctl sql delete {sql}": "-sql", "weirctl app delete {app}": "-checkpoints",
-            "weirctl delivery target delete {target}": "-targets", "weirctl delivery schema delete {schema}": "-schemas"}
+            "weirctl delivery target delete {target}": "-targets", "weirctl delivery schema delete {schema}": "-schemas",
+            "Fetch": "records", "DeleteTopics by name": "-records", "IncrementalAlterConfigs retention.ms=86400000": "-records",
+            "DeleteGroups": "-checkpoints"}
 MAIN = "kms_Decrypt", "weir get {stream}", "sqs_PurgeQueue"
 DRAINS_LATER = "--invoke", "CreateEventSourceMapping"  # the next user would be blamed for the messages that the function consumes
 KEEPS_THE_MARK = "give the target's secret again"  # to a user who may update the target, but does not know its marked secret
@@ -104,6 +106,9 @@ class MarkedScene(Scene):
 
     def mark_application(self, application):
         return "-checkpoints", self.rows("applications", application.name)
+
+    def mark_group(self, group):
+        return "-checkpoints", lambda: len(self.group_offsets(group))
 
     def mark_queue(self, queue):
         def measure():

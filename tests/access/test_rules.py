@@ -8,10 +8,10 @@ from .calls import cases
 from .entries import DENIED, OK, Frame, Route
 from .native_calls import ONLY_ADMINISTRATORS, change, frames
 from .rules import METHODS, USER_METHODS
-from .site import CLUSTER, document
+from .site import WITH_KAFKA, document
 from .trial import ALLOW_ALL, Trial, is_shared
 
-pytestmark = pytest.mark.cluster(**CLUSTER)
+pytestmark = pytest.mark.cluster(**WITH_KAFKA)
 
 
 def entry_and_service(call):

@@ -35,13 +35,12 @@ static bool has_success(const struct kafka_shape *shape, /* NOLINT(misc-no-recur
 
 static bool reports_success(const struct kafka_request *r)
 {
-    enum { RESOURCE_TOPIC = 2 };
     enum kafka_api api = r->header.api;
     if (api == KAFKA_API_DESCRIBE_CONFIGS) { /* the brokers' defaults are no secret */
         const struct kafka_describe_configs_response *out = &r->out.describe_configs;
         bool has = false;
         for (uint32_t i = 0; i < out->results.count; i++) {
-            has = has || (out->results.at[i].resource_type == RESOURCE_TOPIC &&
+            has = has || (out->results.at[i].resource_type == RESOURCE_TYPE_TOPIC &&
                           out->results.at[i].error_code == KAFKA_NONE);
         }
         return has;

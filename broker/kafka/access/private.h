@@ -4,7 +4,10 @@
 #include "broker/kafka/access/authorize.h"
 #include "broker/kafka/access/sasl.h"
 
-enum { AGENT_BYTES = 128 };
+enum {
+    AGENT_BYTES = 128,
+    RESOURCE_TYPE_TOPIC = 2, /* in requests about settings */
+};
 
 /* Who has logged in. */
 struct identity {

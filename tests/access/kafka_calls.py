@@ -1,0 +1,69 @@
+"""Kafka's requests."""
+from harness.kafka_clients import record_batch
+
+from .entries import KafkaRequest
+from .resources import RECORD
+
+TOPIC, GROUP = "{kafka_topic}", "{kafka_group}"
+TOPIC_RESOURCE, SET = 2, 0
+MEMBER = {"group_id": GROUP, "member_id": "{kafka_member.member_id}", "generation_id": lambda scene: scene.kafka_member.generation_id}
+
+
+def request(what, rules, fields, **more):
+    return KafkaRequest(what, rules, fields=fields, is_released=False, **more)
+
+
+def look(what, rules, fields, **more):
+    return request(what, rules, fields, changes=False, **more)
+
+
+def topic_id(scene):
+    return scene.site.ask_kafka("Metadata", topics=[{"name": scene.kafka_topic.name}]).topics[0].topic_id
+
+
+def records():
+    yield request("Produce", "kinesis_PutRecords kafka_topic", {"acks": -1, "timeout_ms": 20000, "transactional_id": None, "topic_data": [
+        {"name": TOPIC, "partition_data": [{"index": 0, "records": record_batch([RECORD.encode()])}]}]})
+    yield look("Fetch", "kinesis_GetRecords kafka_topic", {"replica_id": -1, "max_wait_ms": 5000, "min_bytes": 1, "max_bytes": 1 << 20, "topics": [
+        {"topic": TOPIC, "partitions": [{"partition": 0, "fetch_offset": 0, "partition_max_bytes": 1 << 20}]}]}, given="kafka_record")
+    yield look("ListOffsets", "kinesis_GetShardIterator kafka_topic",
+               {"replica_id": -1, "topics": [{"name": TOPIC, "partitions": [{"partition_index": 0, "timestamp": -1}]}]})
+    yield look("OffsetForLeaderEpoch", "kinesis_GetShardIterator kafka_topic",
+               {"replica_id": -1, "topics": [{"topic": TOPIC, "partitions": [{"partition": 0, "leader_epoch": 1}]}]})
+
+
+def topics():
+    for how, wanted in {"all": None, "by name": [{"name": TOPIC}], "by ID": [{"name": None, "topic_id": topic_id}]}.items():
+        yield look(f"Metadata {how}", "kinesis_ListShards kafka_topic", {"topics": wanted}, shows=TOPIC if wanted is None else "", any_action=True)
+    yield request("CreateTopics", "kinesis_CreateStream new_stream", {"timeout_ms": 20000, "topics": [
+        {"name": "{new_stream}", "num_partitions": 1, "replication_factor": -1, "assignments": [], "configs": []}]})
+    for how, wanted in {"by name": {"name": TOPIC}, "by ID": {"name": None, "topic_id": topic_id}}.items():
+        yield request(f"DeleteTopics {how}", "kinesis_DeleteStream kafka_topic", {"timeout_ms": 20000, "topics": [wanted]})
+    resource = {"resource_type": TOPIC_RESOURCE, "resource_name": TOPIC}
+    yield look("DescribeConfigs", "kinesis_DescribeStreamSummary kafka_topic", {"resources": [resource | {"configuration_keys": None}]})
+    for rule, name, text in (("IncreaseStreamRetentionPeriod", "retention.ms", "-1"), ("IncreaseStreamRetentionPeriod", "cleanup.policy", "compact"),
+                             ("DecreaseStreamRetentionPeriod", "retention.ms", "86400000"), ("UpdateMaxRecordSize", "max.message.bytes", "5000"),
+                             ("UpdateStreamMode", "message.timestamp.type", "LogAppendTime")):
+        yield request(f"IncrementalAlterConfigs {name}={text}", f"kinesis_{rule} kafka_topic",
+                      {"resources": [resource | {"configs": [{"name": name, "config_operation": SET, "value": text}]}]},
+                      given="weirctl stream retention {kafka_topic} 48h")
+
+
+def groups():
+    describe, alter, use = "kafka_DescribeGroup kafka_group", "kafka_AlterGroup kafka_group", "kafka_UseOffsets kafka_topic"
+    yield look("FindCoordinator", describe, {"key": GROUP, "key_type": 0})
+    yield look("DescribeGroups", describe, {"groups": [GROUP]})
+    yield look("ListGroups", describe, {"states_filter": []}, shows=GROUP)
+    yield look("OffsetFetch", f"{describe}; {use}", {"group_id": GROUP, "topics": [{"name": TOPIC, "partition_indexes": [0]}]})
+    yield look("OffsetFetch all", f"{describe}; {use}", {"group_id": GROUP, "topics": None}, shows=TOPIC)
+    yield request("OffsetCommit", f"{alter}; {use}", {"group_id": GROUP, "generation_id_or_member_epoch": -1, "member_id": "", "topics": [
+        {"name": TOPIC, "partitions": [{"partition_index": 0, "committed_offset": 7, "committed_metadata": ""}]}]})
+    yield request("JoinGroup", alter, lambda scene: scene.kafka_join)
+    yield request("SyncGroup", alter, MEMBER | {"assignments": [{"member_id": MEMBER["member_id"], "assignment": b"all"}]})
+    yield request("Heartbeat", alter, MEMBER, changes=None)
+    yield request("LeaveGroup", alter, {"group_id": GROUP, "members": [{"member_id": MEMBER["member_id"], "group_instance_id": None}]})
+    yield request("DeleteGroups", "kafka_DeleteGroup kafka_group", {"groups_names": [GROUP]})
+
+
+def all_calls():
+    return [*records(), *topics(), *groups()]
