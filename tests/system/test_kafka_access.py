@@ -22,8 +22,17 @@ UNKNOWN_TOPIC, NOT_LEADER, TOPIC_DENIED, GROUP_DENIED, NO_SUCH_MECHANISM, ILLEGA
 KINESIS = policy("kinesis:*")
 
 
+@pytest.fixture(scope="module", autouse=True)
+def fixed_leaders(cluster):
+    cluster.run("weirctl", "balance", "off", "all")
+
+
 def stream_arn(name):
     return f"arn:aws:kinesis:us-east-1:{ACCOUNT}:stream/{name}"
+
+
+def key_in(response):
+    return [response["Credentials"][name] for name in ("AccessKeyId", "SecretAccessKey", "SessionToken")]
 
 
 def make_token(key, seconds=900, region="us-east-1"):
@@ -148,7 +157,7 @@ def test_tokens_of_users_and_roles(kafka, admin):
     topic, other = kafka.create_topic(), kafka.create_topic()
     allowed = policy("kinesis:PutRecords", stream_arn(topic))
     user = admin.user(allowed)
-    temporary = tuple(user.sts.get_session_token()["Credentials"][name] for name in ("AccessKeyId", "SecretAccessKey", "SessionToken"))
+    temporary = key_in(user.sts.get_session_token())
     for key in user.key, temporary, new_session(admin, allowed), new_session(admin, Policy=allowed):
         connection = with_token(kafka, key, kafka.leader_id(topic))
         assert (produce(connection, topic), produce(connection, other)) == (0, TOPIC_DENIED)
@@ -194,8 +203,8 @@ def test_a_session_ends_with_the_credentials_of_its_role(kafka, admin):
 def test_a_renewal_keeps_the_user_or_role(kafka, admin):
     role = unique("role")
     connection = with_token(kafka, new_session(admin, role=role))
-    again = admin.sts.assume_role(RoleArn=f"arn:aws:iam::{ACCOUNT}:role/{role}", RoleSessionName="later")["Credentials"]
-    assert present(connection, make_token([again[name] for name in ("AccessKeyId", "SecretAccessKey", "SessionToken")])[0]).error_code == 0
+    again = admin.sts.assume_role(RoleArn=f"arn:aws:iam::{ACCOUNT}:role/{role}", RoleSessionName="later")
+    assert present(connection, make_token(key_in(again))[0]).error_code == 0
     assert "cannot change" in present(connection, make_token(admin.user(name=role).key)[0]).error_message
     assert connection.is_closed()
 
@@ -233,9 +242,10 @@ def test_kafka_python_logs_in_with_a_token(kafka, admin):
 # ---- open connections ----
 
 @pytest.mark.main
-@pytest.mark.parametrize("loss", ["key", "policy"])
+@pytest.mark.parametrize("loss", ["key", "policy", "tag"])
 def test_a_loss_holds_for_the_next_request_and_a_waiting_fetch(kafka, admin, loss):
-    topic, user = kafka.create_topic(), admin.user(KINESIS)
+    topic = kafka.create_topic()
+    user = admin.user(KINESIS, policy("kinesis:*", effect="Deny", Condition={"StringEquals": {"aws:ResourceTag/team": "other"}}))
     leader = kafka.leader_id(topic)
     writers, reader = [kafka.as_user(user).connect(leader), with_token(kafka, user.key, leader)], kafka.as_user(user).connect(leader)
     assert [produce(writer, topic) for writer in writers] == [0, 0]
@@ -245,6 +255,9 @@ def test_a_loss_holds_for_the_next_request_and_a_waiting_fetch(kafka, admin, los
         admin.iam.update_access_key(UserName=user.name, AccessKeyId=user.key[0], Status="Inactive")
         assert not any(map(is_served, writers))
         assert kafka.connect(log_in=False).log_in(user.key).error_code == LOGIN_FAILED
+    elif loss == "tag":
+        admin.client("kinesis", broker=leader - 1).add_tags_to_stream(StreamName=topic, Tags={"team": "other"})
+        assert [produce(writer, topic) for writer in writers] == [TOPIC_DENIED] * 2
     else:
         admin.iam.delete_user_policy(UserName=user.name, PolicyName="p0")
         assert [produce(writer, topic) for writer in writers] == [TOPIC_DENIED] * 2
@@ -252,6 +265,23 @@ def test_a_loss_holds_for_the_next_request_and_a_waiting_fetch(kafka, admin, los
     assert fetched() == (TOPIC_DENIED, [])
     admin.iam.update_access_key(UserName=user.name, AccessKeyId=user.key[0], Status="Active")
     assert is_served(kafka.as_user(user).connect())
+
+
+def test_a_condition_on_the_time_ends_a_permission(kafka, admin):
+    topic, user = kafka.create_topic(), admin.user()
+    connection = kafka.as_user(user).connect(kafka.leader_id(topic))
+    until = {"NumericLessThan": {"aws:EpochTime": int(time.time() + patient(2))}}
+    admin.iam.put_user_policy(UserName=user.name, PolicyName="p", PolicyDocument=policy("kinesis:*", Condition=until))
+    assert produce(connection, topic) == 0
+    wait_for("the permission's end", 30, lambda: produce(connection, topic) == TOPIC_DENIED)
+
+
+def test_a_renewal_brings_its_own_permissions(kafka, admin):
+    topic, role = kafka.create_topic(), unique("role")
+    wide, narrow = new_session(admin, role=role), assume_role(admin.cluster, role, Policy=policy("kinesis:GetRecords"))[0]
+    connection = with_token(kafka, wide, kafka.leader_id(topic))
+    assert produce(connection, topic) == present(connection, make_token(narrow)[0]).error_code == 0
+    assert produce(connection, topic) == TOPIC_DENIED
 
 
 def test_revoked_sessions_of_a_role_lose_their_permissions(kafka, admin, cluster):

@@ -52,6 +52,7 @@ weir_test_needs(broker/queue/leader LINK broker_queue_leader broker_stream_api S
 weir_test_needs(broker/queue/relay LINK base)
 weir_test_needs(broker/gateway/kinesis SOURCES ${broker_world} unit/broker/gateway/fake_server.c)
 weir_test_needs(broker/gateway LINK broker_gateway_services SOURCES unit/broker/stream/api/fake_net.c)
+weir_test_needs(broker/kafka/access/guard ALONE LINK broker_kafka_wire proto_schema PkgConfig::UV SOURCES broker/kafka/access/guard.c)
 weir_test_needs(broker/kafka/access/sasl ALONE LINK broker_kafka_sasl)
 set_source_files_properties(broker/kafka/wire/wire_test.c PROPERTIES
     COMPILE_DEFINITIONS VECTORS="${CMAKE_CURRENT_SOURCE_DIR}/broker/kafka/wire/vectors.txt")

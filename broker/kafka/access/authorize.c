@@ -1,5 +1,6 @@
 #include "base/check.h"
 #include "base/minmax.h"
+#include "broker/gateway/service.h"
 #include "broker/kafka/access/private.h"
 #include "proto/route/kafka.h"
 
@@ -110,7 +111,20 @@ enum kafka_error kafka_authorize_topic(struct kafka_request *r, enum access_rule
 enum kafka_error kafka_authorize_stream(struct kafka_request *r, enum access_rule rule,
                                         const struct route_stream *stream)
 {
-    return decide(r, rule, access_stream(stream->name, stream->attributes));
+    const struct access_loop *loop = r->kafka->state[KAFKA_PART_ACCESS];
+    const struct allowance now = {stream->id, rule, loop->changes,
+                                  gateway_wall_ms(r->kafka->options.gateway) / 1000};
+    struct allowance *last = &caller_of(r->connection)->identity.allowed[stream->id % ALLOWANCES];
+    if (memcmp(last, &now, sizeof(now)) == 0) {
+        r->access.is_decided = r->access.is_allowed = true;
+        return KAFKA_NONE;
+    }
+    enum kafka_error error = decide(r, rule, access_stream(stream->name, stream->attributes));
+    if (error == KAFKA_NONE &&
+        (rule == ACCESS_kinesis_PutRecords || rule == ACCESS_kinesis_GetRecords)) {
+        *last = now;
+    }
+    return error;
 }
 
 enum kafka_error kafka_authorize_name(struct kafka_request *r, enum access_rule rule,
@@ -134,12 +148,8 @@ enum kafka_error kafka_authorize_again(struct kafka_request *r, enum access_rule
     if (standing == STANDING_REVOKED) {
         return error_of(r, ACCESS_DENIED, ARN_STREAM, "The access key was disabled or deleted.");
     }
-    if (standing != STANDING_GOOD) {
-        return KAFKA_NOT_LEADER_OR_FOLLOWER;
-    }
-    /* Only a refusal belongs in the audit log again. */
-    return kafka_probe_stream(r, rule, stream) ? KAFKA_NONE
-                                               : kafka_authorize_stream(r, rule, stream);
+    return standing == STANDING_GOOD ? kafka_authorize_stream(r, rule, stream)
+                                     : KAFKA_NOT_LEADER_OR_FOLLOWER;
 }
 
 enum kafka_error kafka_authorize_batches(struct kafka_request *r, const struct route_stream *stream,

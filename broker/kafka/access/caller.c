@@ -117,6 +117,23 @@ static bool may_serve(struct kafka_request *r)
 
 /* ---- the part ---- */
 
+static enum status open_loop(struct kafka *k, struct error *error)
+{
+    k->state[KAFKA_PART_ACCESS] = calloc(1, sizeof(struct access_loop));
+    return k->state[KAFKA_PART_ACCESS] != NULL ? STATUS_OK
+                                               : error_set(error, STATUS_NO_MEMORY, "out of memory");
+}
+
+static void on_change(struct kafka *k)
+{
+    ((struct access_loop *)k->state[KAFKA_PART_ACCESS])->changes++;
+}
+
+static void free_loop(struct kafka *k)
+{
+    free(k->state[KAFKA_PART_ACCESS]);
+}
+
 static void on_connected(struct kafka_connection *c)
 {
     struct caller *caller = calloc(1, sizeof(*caller));
@@ -145,6 +162,10 @@ static void free_connection(struct kafka_connection *c)
 const struct kafka_part kafka_access_part = {
     .handlers = {[KAFKA_API_SASL_HANDSHAKE] = {.handle = login_handshake},
                  [KAFKA_API_SASL_AUTHENTICATE] = {.handle = login_authenticate}},
+    .open = open_loop,
+    .on_route_changed = on_change,
+    .on_rights_changed = on_change,
+    .free = free_loop,
     .on_connected = on_connected,
     .free_connection = free_connection,
     .may_serve = may_serve,

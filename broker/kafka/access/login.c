@@ -222,7 +222,7 @@ static void succeed(struct kafka_request *r, const struct check *c)
     uint64_t wall_ms = gateway_wall_ms(r->kafka->options.gateway);
     uint64_t life_ms = c->expires_ms == 0 ? 0 : max_u64(c->expires_ms, wall_ms + 1) - wall_ms;
     arena_release(&identity->arena);
-    identity->signer = c->signer;
+    *identity = (struct identity){.signer = c->signer};
     identity->signer.token =
         c->signer.token.size > 0 ? arena_copy(&identity->arena, c->signer.token) : c->signer.token;
     identity->until_ms = life_ms == 0 ? UINT64_MAX : kafka_now_ms(r->kafka) + life_ms;

@@ -6,7 +6,21 @@
 
 enum {
     AGENT_BYTES = 128,
+    ALLOWANCES = 32,
     RESOURCE_TYPE_TOPIC = 2, /* in requests about settings */
+};
+
+/* A put or read that was allowed. It holds until the metadata or the rights change, and for the
+ * second in which it was decided, since conditions can name the time. */
+struct allowance {
+    uint32_t stream;
+    enum access_rule rule;
+    uint64_t changes, second;
+};
+
+/* A loop's state. */
+struct access_loop {
+    uint64_t changes; /* of the metadata and the rights */
 };
 
 /* Who has logged in. */
@@ -15,6 +29,7 @@ struct identity {
     struct rights_caller who;   /* its name is NULL before the first login */
     uint64_t until_ms;          /* the session's end, on kafka_now_ms(); or UINT64_MAX */
     struct arena arena;
+    struct allowance allowed[ALLOWANCES]; /* by the stream's ID */
 };
 
 enum login_phase {
