@@ -176,6 +176,9 @@ class KafkaRequest(Call):
     fields: object = None
     is_native = False
 
+    def __str__(self):
+        return f"Kafka {self.what}"
+
     def request(self, scene):
         names = {name for _, name in self.needs()}
         fields = scene.fill(self.fields)

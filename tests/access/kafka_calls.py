@@ -1,10 +1,13 @@
-"""Kafka's requests."""
+"""Kafka's requests, and the native method for its groups."""
 from harness.kafka_clients import record_batch
 
 from .entries import KafkaRequest
+from .native_calls import frames
 from .resources import RECORD
 
 TOPIC, GROUP = "{kafka_topic}", "{kafka_group}"
+DESCRIBE, ALTER, DELETE = (f"kafka_{verb}Group kafka_group" for verb in ("Describe", "Alter", "Delete"))
+USE = "kafka_UseOffsets kafka_topic"
 TOPIC_RESOURCE, SET = 2, 0
 MEMBER = {"group_id": GROUP, "member_id": "{kafka_member.member_id}", "generation_id": lambda scene: scene.kafka_member.generation_id}
 
@@ -50,20 +53,34 @@ def topics():
 
 
 def groups():
-    describe, alter, use = "kafka_DescribeGroup kafka_group", "kafka_AlterGroup kafka_group", "kafka_UseOffsets kafka_topic"
-    yield look("FindCoordinator", describe, {"key": GROUP, "key_type": 0})
-    yield look("DescribeGroups", describe, {"groups": [GROUP]})
-    yield look("ListGroups", describe, {"states_filter": []}, shows=GROUP)
-    yield look("OffsetFetch", f"{describe}; {use}", {"group_id": GROUP, "topics": [{"name": TOPIC, "partition_indexes": [0]}]})
-    yield look("OffsetFetch all", f"{describe}; {use}", {"group_id": GROUP, "topics": None}, shows=TOPIC)
-    yield request("OffsetCommit", f"{alter}; {use}", {"group_id": GROUP, "generation_id_or_member_epoch": -1, "member_id": "", "topics": [
+    yield look("FindCoordinator", DESCRIBE, {"key": GROUP, "key_type": 0})
+    yield look("DescribeGroups", DESCRIBE, {"groups": [GROUP]})
+    yield look("ListGroups", DESCRIBE, {"states_filter": []}, shows=GROUP)
+    yield look("OffsetFetch", f"{DESCRIBE}; {USE}", {"group_id": GROUP, "topics": [{"name": TOPIC, "partition_indexes": [0]}]})
+    yield look("OffsetFetch all", f"{DESCRIBE}; {USE}", {"group_id": GROUP, "topics": None}, shows=TOPIC)
+    yield request("OffsetCommit", f"{ALTER}; {USE}", {"group_id": GROUP, "generation_id_or_member_epoch": -1, "member_id": "", "topics": [
         {"name": TOPIC, "partitions": [{"partition_index": 0, "committed_offset": 7, "committed_metadata": ""}]}]})
-    yield request("JoinGroup", alter, lambda scene: scene.kafka_join)
-    yield request("SyncGroup", alter, MEMBER | {"assignments": [{"member_id": MEMBER["member_id"], "assignment": b"all"}]})
-    yield request("Heartbeat", alter, MEMBER, changes=None)
-    yield request("LeaveGroup", alter, {"group_id": GROUP, "members": [{"member_id": MEMBER["member_id"], "group_instance_id": None}]})
-    yield request("DeleteGroups", "kafka_DeleteGroup kafka_group", {"groups_names": [GROUP]})
+    yield request("JoinGroup", ALTER, lambda scene: scene.kafka_join)
+    yield request("SyncGroup", ALTER, MEMBER | {"protocol_type": "any", "protocol_name": "a",
+                                                "assignments": [{"member_id": MEMBER["member_id"], "assignment": b"all"}]})
+    yield request("Heartbeat", ALTER, MEMBER, changes=None)
+    yield request("LeaveGroup", ALTER, {"group_id": GROUP, "members": [{"member_id": MEMBER["member_id"], "group_instance_id": None}]})
+    yield request("DeleteGroups", DELETE, {"groups_names": [GROUP]})
+
+
+def native():
+    def control(rules, action, fields=None, **more):
+        return frames("KAFKA_GROUP_CONTROL", rules, {1: action, 2: GROUP} | (fields or {}), is_released=False, **more)
+    offsets = {3: {1: TOPIC, 3: {1: 0, 2: 7}}}
+    yield from control(DESCRIBE, 1, shows=GROUP)
+    yield from control(DESCRIBE, 2)
+    yield from control(f"{DESCRIBE}; {USE}", 3, offsets)
+    yield from control(f"{DESCRIBE}; {USE}", 3, shows=TOPIC)
+    yield from control(f"{ALTER}; {USE}", 4, offsets, changes=True)
+    yield from control(DELETE, 6, changes=True)
+    yield from control(f"{DELETE}; {ALTER}", 6, {9: 1}, given="kafka_member", changes=True)
+    yield from control(f"{ALTER}; {USE}", 5, offsets, changes=True)
 
 
 def all_calls():
-    return [*records(), *topics(), *groups()]
+    return [*records(), *topics(), *groups(), *native()]

@@ -120,8 +120,9 @@ static bool may_serve(struct kafka_request *r)
 static enum status open_loop(struct kafka *k, struct error *error)
 {
     k->state[KAFKA_PART_ACCESS] = calloc(1, sizeof(struct access_loop));
-    return k->state[KAFKA_PART_ACCESS] != NULL ? STATUS_OK
-                                               : error_set(error, STATUS_NO_MEMORY, "out of memory");
+    return k->state[KAFKA_PART_ACCESS] != NULL
+               ? STATUS_OK
+               : error_set(error, STATUS_NO_MEMORY, "out of memory");
 }
 
 static void on_change(struct kafka *k)

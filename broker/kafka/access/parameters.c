@@ -44,7 +44,8 @@ static void add_alteration(const struct change *change, struct arena *arena, str
     for (uint32_t step = 0; step < in->resources.count; step++) {
         const struct kafka_alter_resource *resource =
             &in->resources.at[next_try(change, step, in->resources.count)];
-        if (resource->resource_type == RESOURCE_TYPE_TOPIC && strncmp(resource->resource_name, change->name, STREAM_NAME_MAX + 1) == 0) {
+        if (resource->resource_type == RESOURCE_TYPE_TOPIC &&
+            strncmp(resource->resource_name, change->name, STREAM_NAME_MAX + 1) == 0) {
             struct value *maps[OPERATIONS] = {0};
             for (uint32_t i = 0; i < resource->configs.count && i < CONFIGS_MAX; i++) {
                 const struct kafka_altered_config *config = &resource->configs.at[i];
