@@ -68,6 +68,11 @@ enum status shard_committed_tally(struct shard *shard, struct batch_tally *out)
         return STATUS_NOT_LEADER;
     }
     if (shard->commit == shard->tally_end) {
+        /* Kept for the time in which a quiet shard's next batch waits for its commit. */
+        if (shard->places != NULL) {
+            shard->places->committed = shard->tally;
+            shard->places->committed_end = shard->commit;
+        }
         *out = shard->tally;
         return STATUS_OK;
     }
