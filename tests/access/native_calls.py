@@ -35,8 +35,10 @@ def streams():
                  "PUT /streams/{stream}/retention-size size=1GiB", is_released=False)
     yield change("kinesis_IncreaseStreamRetentionPeriod stream", "weirctl stream retention-size {stream} 2GiB",
                  "weirctl stream retention-size {stream} none", given=by_size, is_released=False)
-    yield change("kinesis_UpdateStreamMode stream", topic := "weirctl stream kafka {stream} on", "PUT /streams/{stream}/kafka", is_released=False)
-    yield change("kinesis_UpdateStreamMode stream", "weirctl stream kafka {stream} off", "DELETE /streams/{stream}/kafka", given=topic, is_released=False)
+    yield change("kinesis_UpdateStreamMode stream", topic := "weirctl stream kafka {stream} on", "PUT /streams/{stream}/kafka state=on",
+                 is_released=False)
+    yield change("kinesis_UpdateStreamMode stream", "weirctl stream kafka {stream} off", "PUT /streams/{stream}/kafka state=off",
+                 given=topic, is_released=False)
     for rule, setting in (("IncreaseStreamRetentionPeriod", "cleanup.policy=compact"), ("DecreaseStreamRetentionPeriod", "retention.bytes=5000000"),
                           ("UpdateMaxRecordSize", "max.message.bytes=5000"), ("UpdateStreamMode", "segment.ms=5000")):
         yield change(f"kinesis_{rule} stream", f"{topic} --set {setting}", given=topic, lookups="kinesis:ListShards", is_released=False)

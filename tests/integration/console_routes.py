@@ -97,9 +97,9 @@ def tour_streams(world, t):
     t("POST /streams/:stream/reshard", **S, shards=1)
     t("GET /streams", lambda r: [(one["state"], one["shard_count"]) for one in r["streams"]] == [("ACTIVE", 1)], ann=200, q="PAY")
     t("PUT /streams/:stream/mode", **S, mode="provisioned")
-    t("PUT /streams/:stream/kafka", **S)
+    t("PUT /streams/:stream/kafka", **S, state="on")
     t("GET /streams/:stream", lambda r: r["kafka"] == "on", **S)
-    t("DELETE /streams/:stream/kafka", **S)
+    t("PUT /streams/:stream/kafka", **S, state="off")
 
 
 def tour_consumers(world, t):

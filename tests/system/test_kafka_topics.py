@@ -14,6 +14,7 @@ from harness.kafka_clients import Kafka, dev_kafka, record_batch
 pytestmark = pytest.mark.cluster(kafka=True, controllers=1)
 
 UNKNOWN_TOPIC, INVALID_TOPIC, DENIED, EXISTS, INVALID_CONFIG, INVALID_REQUEST, POLICY_VIOLATION, UNKNOWN_ID = 3, 17, 29, 36, 40, 42, 44, 100
+TIMED_OUT = 7
 TOPIC, BROKER = 2, 4
 SET, DELETE, APPEND, SUBTRACT = range(4)
 FOREVER = 876000
@@ -181,6 +182,17 @@ def test_quotas_and_readers_protect_a_topic_as_any_stream(cluster, kafka):
     assert result.error_code == POLICY_VIOLATION and "registered consumers" in result.error_message
     cluster.create(plain := unique("plain"), 1)
     assert delete(connection, name=plain).error_code == UNKNOWN_TOPIC and describe(cluster, plain)["state"] == "ACTIVE"
+
+
+def test_without_controllers_topics_are_described_but_not_changed(own_cluster, own_kafka):
+    name, connection = own_kafka.create_topic(), own_kafka.connect()
+    own_cluster.local("kill", "controller-1")
+    results = connection.call("CreateTopics", topics=[new_topic("first"), new_topic("second")], timeout_ms=0).topics
+    assert [result.error_code for result in results] == [TIMED_OUT] * 2 and "cannot be reached" in results[0].error_message
+    assert settings_of(connection, name)["retention.ms"] == "604800000"
+    response = connection.send("CreateTopics", topics=[new_topic("first")], timeout_ms=120000)
+    own_cluster.local("start", "controller-1")
+    assert response().topics[0].error_code == 0
 
 
 def test_only_weir_dev_creates_topics_by_itself(bin_dir, kafka):

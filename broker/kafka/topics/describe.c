@@ -134,8 +134,9 @@ void serve_describe_configs(struct kafka_request *r)
 {
     const struct kafka_describe_configs_request *in = &r->in.describe_configs;
     struct kafka_describe_configs_response *out = &r->out.describe_configs;
-    (void)KAFKA_LIST(&r->arena, out->results, describe_resource_result, in->resources.count);
-    for (uint32_t i = 0; i < out->results.count && !r->arena.failed; i++) {
+    bool has_room =
+        KAFKA_LIST(&r->arena, out->results, describe_resource_result, in->resources.count);
+    for (uint32_t i = 0; has_room && i < out->results.count && !r->arena.failed; i++) {
         const struct description d = {r, &in->resources.at[i], &out->results.at[i]};
         d.out->resource_type = d.in->resource_type;
         d.out->resource_name = d.in->resource_name;

@@ -24,7 +24,6 @@ const NEEDS: Partial<Record<Route, string>> = {
   "PUT /streams/:stream/retention-size": "kinesis:DecreaseStreamRetentionPeriod stream/:stream",
   "PUT /streams/:stream/mode": "kinesis:UpdateStreamMode stream/:stream",
   "PUT /streams/:stream/kafka": "kinesis:UpdateStreamMode stream/:stream",
-  "DELETE /streams/:stream/kafka": "kinesis:UpdateStreamMode stream/:stream",
   "PUT /streams/:stream/record-size": "kinesis:UpdateMaxRecordSize stream/:stream",
   "PUT /streams/:stream/encryption": "kinesis:StartStreamEncryption stream/:stream",
   "DELETE /streams/:stream/encryption": "kinesis:StopStreamEncryption stream/:stream",

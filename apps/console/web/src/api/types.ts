@@ -158,8 +158,7 @@ export interface Routes {
   "PUT /streams/:stream/retention": { path: { stream: string }; params: { retention: string }; reply: Envelope & Done };
   "PUT /streams/:stream/retention-size": { path: { stream: string }; params: { size: string }; reply: Envelope & Done };
   "PUT /streams/:stream/mode": { path: { stream: string }; params: { mode: "provisioned" | "on-demand" }; reply: Envelope & Done };
-  "PUT /streams/:stream/kafka": { path: { stream: string }; params: Record<never, never>; reply: Envelope & Done };
-  "DELETE /streams/:stream/kafka": { path: { stream: string }; params: Record<never, never>; reply: Envelope & Done };
+  "PUT /streams/:stream/kafka": { path: { stream: string }; params: { state: "on" | "off" }; reply: Envelope & Done };
   "PUT /streams/:stream/limits": { path: { stream: string }; params: { write_bytes?: string; write_records?: string; read_bytes?: string; read_calls?: string }; reply: Envelope & Done };
   "PUT /streams/:stream/record-size": { path: { stream: string }; params: { size: string }; reply: Envelope & Done };
   "PUT /streams/:stream/encryption": { path: { stream: string }; params: { key?: string }; reply: Envelope & Done };
@@ -268,8 +267,7 @@ export const commands = {
   "PUT /streams/:stream/retention": "weirctl stream retention {stream} {retention}",
   "PUT /streams/:stream/retention-size": "weirctl stream retention-size {stream} {size}",
   "PUT /streams/:stream/mode": "weirctl stream mode {stream} {mode}",
-  "PUT /streams/:stream/kafka": "weirctl stream kafka {stream} on",
-  "DELETE /streams/:stream/kafka": "weirctl stream kafka {stream} off",
+  "PUT /streams/:stream/kafka": "weirctl stream kafka {stream} {state}",
   "PUT /streams/:stream/limits": "weirctl stream limits {stream}",
   "PUT /streams/:stream/record-size": "weirctl stream record-size {stream} {size}",
   "PUT /streams/:stream/encryption": "weirctl stream encrypt {stream}",

@@ -102,7 +102,12 @@ function Kafka({ stream: { name: stream, kafka } }: Props) {
   return (
     <Setting label="Kafka" value={kafka && KAFKA_STATES[kafka]}>
       {kafka === "off" && (
-        <Action {...CHANGE} title="Switch Kafka on" route="PUT /streams/:stream/kafka" args={() => ({ stream })}>
+        <Action
+          {...CHANGE}
+          title="Switch Kafka on"
+          route="PUT /streams/:stream/kafka"
+          args={() => ({ stream, state: "on" }) as const}
+        >
           <p>
             Kafka's clients see a topic that begins with the next record. The stream cannot be resharded while it is a
             topic, and no server can go back to release 1.1 afterwards.
@@ -113,8 +118,8 @@ function Kafka({ stream: { name: stream, kafka } }: Props) {
         <Action
           {...CHANGE}
           title="Switch Kafka off"
-          route="DELETE /streams/:stream/kafka"
-          args={() => ({ stream })}
+          route="PUT /streams/:stream/kafka"
+          args={() => ({ stream, state: "off" }) as const}
           confirm={stream}
         >
           <p>This removes the topic and its groups' offsets. The records stay, but are not in a later topic.</p>
