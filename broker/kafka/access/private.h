@@ -75,4 +75,5 @@ struct change {
     const struct kafka_request *request;
     const char *name;
 };
-void change_write_parameters(const void *change, struct json *out);
+/* `input` is a struct change. */
+void change_write_parameters(const void *input, struct json *out);
