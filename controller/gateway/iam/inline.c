@@ -7,7 +7,7 @@ enum {
     ATTACHED_MAX = 10,
     /* Characters of the inline policies that weirctl may give a user or group. `iam allow` writes one
      * for each stream, and AWS's quota for a user would be full after the first. */
-    NATIVE_INLINE_MAX = 16384,
+    NATIVE_INLINE_MAX = 18432,
 };
 
 /* ---- documents of a row ---- */
