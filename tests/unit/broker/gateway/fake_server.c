@@ -36,6 +36,12 @@ void http_server_each_door(const struct http_server *server,
     (void)context;
 }
 
+struct gate *http_server_gate(const struct http_server *server)
+{
+    (void)server;
+    return NULL;
+}
+
 void http_server_warn(struct http_server *server)
 {
     (void)server;
