@@ -1,4 +1,5 @@
 """A stream becomes a Kafka topic by its switch or by CreateTopics, and the rules of streams hold for it."""
+import contextlib
 import shutil
 import subprocess
 import time
@@ -9,6 +10,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 from old_programs import programs_of
 
 from harness import Cluster, policy, unique, wait_for
+from harness.base import Failed
 from harness.kafka_clients import Kafka, dev_kafka, record_batch
 
 pytestmark = pytest.mark.cluster(kafka=True, controllers=1)
@@ -330,5 +332,6 @@ def test_the_switch_needs_an_upgrade_and_prevents_a_rollback(bin_dir, tmp_path):
         wait_for("it is switched on", 30, lambda: switch().returncode == 0)
         cluster.local("kill", "broker-3")
         shutil.rmtree(Path(cluster.dir, "broker-3", "data"))
-        cluster.local("start", "broker-3", "--bin", old)
+        with contextlib.suppress(Failed):  # it may exit before its start is confirmed
+            cluster.local("start", "broker-3", "--bin", old)
         wait_for("it is rejected", 60, lambda: "has had Kafka topics" in Path(cluster.dir, "broker-3", "log").read_text(encoding="utf-8"))
