@@ -2,6 +2,9 @@
 #
 #   docker build -t weir-dev --target dev -f deploy/docker/Dockerfile .
 #   docker compose -f deploy/dev.yaml up
+#
+# For Kafka's clients on the host, add `command: [--kafka]` and the ports "127.0.0.1:9092-9094:9092-9094". For clients in other
+# containers, the command is [--kafka-advertised, weir].
 services:
   weir:
     image: weir-dev

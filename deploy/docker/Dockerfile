@@ -55,7 +55,8 @@ RUN mkdir -p /root/.aws /etc/localstack/init/ready.d && install -d -m 1777 /var/
 COPY deploy/docker/awslocal /usr/local/bin/
 # Testcontainers for Java starts it by this name.
 COPY deploy/docker/dev-entrypoint /usr/local/bin/docker-entrypoint.sh
-EXPOSE 4566
+# Kafka's ports are open only with --kafka.
+EXPOSE 4566 9092 9093 9094
 HEALTHCHECK --interval=2s --timeout=5s --start-period=10m --retries=5 CMD ["/usr/lib/weir/healthcheck"]
 ENTRYPOINT ["docker-entrypoint.sh"]
 CMD ["dev"]

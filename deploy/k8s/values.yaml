@@ -52,6 +52,16 @@ ingress:
   tlsSecretName: ""
   annotations: {}
 
+# Kafka's protocol, with TLS and SASL (docs/using/kafka.md). Pods begin at weir-kafka.NAMESPACE.svc:9092.
+kafka:
+  enabled: false
+  # Clients connect to every broker, so for those outside the cluster each gets a Service, broker-N-kafka. Choose one form:
+  #   {domain: kafka.example.com}                      load balancers; point broker-N.kafka.example.com at each, port 9092
+  #   {host: node.example.com, firstNodePort: 30092}   node ports; broker N has the Nth port from that one
+  # The certificates get these names, and the NetworkPolicy admits any address to that listener. Both forms take annotations, in which
+  # %h is the pod's name, and externalTrafficPolicy. The first also takes loadBalancerClass and loadBalancerSourceRanges.
+  outside: {}
+
 # Each of the six components also takes nodeSelector, tolerations, priorityClassName, podAnnotations, podLabels, and for a
 # certificate of your own or a directory target:
 #   extraVolumes: [{name: lake, persistentVolumeClaim: {claimName: lake}}]

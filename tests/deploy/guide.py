@@ -1,11 +1,12 @@
 """The commands of docs/operating/install.md, for the tests that type them."""
 import concurrent.futures
+import json
 import os
 import re
 import shutil
 
 from debian import TREE, run
-from cluster import TOOLS, VENV, expect
+from cluster import TOOLS, VENV, expect, need_program, wait_until
 from markdown import section
 
 PAGE = "docs/operating/install.md"
@@ -16,6 +17,33 @@ def script(heading):
     """The block under this heading, without the build of the image."""
     block, = section(PAGE, heading)
     return re.sub(r"^docker build.*\n", "", block.text, flags=re.M).replace("docker compose", COMPOSE) + "\n"
+
+
+def kafka_script(program):
+    """The block with which this program switches Kafka's ports on."""
+    block, = (block for block in section(PAGE, "Kafka's clients") if block.text.startswith(program))
+    return block.text.replace("docker compose", COMPOSE)
+
+
+def check_kafka(addresses, topic, authority=None, key=None):
+    """kcat is told exactly these addresses, and writes and reads each partition. `key` is the JSON of `weirctl key create`."""
+    settings = {"security.protocol": "SASL_SSL", "ssl.ca.location": authority, "ssl.endpoint.identification.algorithm": "https",
+                "sasl.mechanism": "SCRAM-SHA-512", "sasl.username": key["access_key_id"], "sasl.password": key["secret_access_key"]} if key else {}
+    kcat = [need_program("kcat"), "-b", addresses[0], "-t", topic, *(f"-X{name}={value}" for name, value in settings.items())]
+    listing = found = None
+
+    def names_all():
+        nonlocal listing, found
+        listing = run(*kcat, "-L", "-J", check=False)
+        found = listing.returncode == 0 and json.loads(listing.stdout)
+        return found and sorted(broker["name"] for broker in found["brokers"]) == addresses and found["topics"][0]["partitions"]
+
+    wait_until(names_all, 120, lambda: f"Metadata does not name {addresses}: {listing.stdout}{listing.stderr}")
+    partitions = sorted(str(partition["partition"]) for partition in found["topics"][0]["partitions"])
+    for partition in partitions:
+        run(*kcat, "-P", "-p", partition, stdin=partition + "\n")
+    read = run(*kcat, "-C", "-e", "-q").stdout.split()
+    expect(sorted(read) == partitions, f"of {partitions}, kcat has read {read}")
 
 
 def readers_environment(env, home):

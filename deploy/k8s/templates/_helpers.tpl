@@ -4,7 +4,7 @@
 {{- define "weir.load" }}
   {{- $root := first . }}
   {{- $objects := list }}
-  {{- $names := append $root.Values.certificates.extraNames "weir-api." | join "," }}
+  {{- $names := append $root.Values.certificates.extraNames "weir-api." | join "," | print (include "weir.kafkaNames" $root) }}
   {{- if ($root.Values.ingress).enabled }}{{ $names = print $root.Values.ingress.host "," $names }}{{ end }}
   {{- range last . }}
     {{- $text := $root.Files.Get . | required (print . " is missing from the chart") }}
@@ -80,6 +80,9 @@
       {{- if eq (first .ports).port "kinesis" }}{{ $_ := unset . "from" }}{{ end }}
     {{- end }}
   {{- end }}
+  {{- if and ($root.Values.kafka).enabled (eq $object.kind "NetworkPolicy") (eq $object.metadata.name "broker") }}
+    {{- include "weir.kafkaPolicy" (list $root.Values.kafka $object) }}
+  {{- end }}
 {{- end }}
 
 {{- /* (root, pod's spec): `helm upgrade --reuse-values` may bring no podSecurityContext, and then the manifests' IDs stay. */}}
@@ -115,7 +118,8 @@
     {{- $_ := merge $service (dict "metadata" (pick . "annotations") "spec" (omit . "annotations" "nodePort")) }}
     {{- $_ := merge (first $service.spec.ports) (pick . "nodePort") }}
   {{- end }}
-  {{- if not (or $values.legacySelectors $service.spec.clusterIP) }}{{ $_ := unset $service.spec "publishNotReadyAddresses" }}{{ end }}
+  {{- $isOfOnePod := hasKey $service.spec.selector "statefulset.kubernetes.io/pod-name" }}
+  {{- if not (or $values.legacySelectors $service.spec.clusterIP $isOfOnePod) }}{{ $_ := unset $service.spec "publishNotReadyAddresses" }}{{ end }}
 {{- end }}
 
 {{- /* (root, Job): a Job is immutable, so each revision has its own. So has each content: for `helm template`, the revision is always 1. */}}
@@ -172,6 +176,9 @@
   {{- end }}
   {{- if and ($root.Values.audit).stdout (eq $object.kind "StatefulSet") }}
     {{- include "weir.env" (list $container (dict "audit-stdout" true)) }}
+  {{- end }}
+  {{- if and ($root.Values.kafka).enabled (eq $object.metadata.name "broker") }}
+    {{- include "weir.kafkaListeners" (list $root.Values.kafka $container) }}
   {{- end }}
   {{- with $values.oidc }}{{ include "weir.oidc" (list . $pod.spec) }}{{ end }}
   {{- with $values.priceList }}{{ include "weir.prices" (list . $pod) }}{{ end }}
