@@ -56,6 +56,7 @@ ON_A_FREE_PORT = """port=$(python3 -c 'import socket; print(socket.create_server
 weir() { case "$1 $2" in "dev env") command weir "$@" --port "$port" ;; dev*) exec weir "$@" --port "$port" ;; *) command weir "$@" ;; esac; }
 unset AWS_ENDPOINT_URL_KINESIS
 . ./typed; wait"""
+KAFKA = "docs/using/kafka.md"  # its cluster has Kafka's ports
 QUERY = """cat >app.sql <<'END'
 CREATE INPUT trades ("ticker" VARCHAR(8), "price" DOUBLE) FROM STREAM 'trades' FORMAT JSON;
 CREATE REFERENCE TABLE companies ("ticker" VARCHAR(8), "name" VARCHAR(32)) FROM FILE 'companies.csv' FORMAT CSV;
@@ -125,6 +126,9 @@ TYPED = [
     Typed("docs/using/firehose.md", "cat", settles=True),
     Typed("docs/using/functions.md", "import json", run="cp typed resize.py"),
     Typed("docs/using/functions.md", "weirctl delivery target create", "resizing cat.png", ends=False),
+    Typed(KAFKA, "weir dev", run=ON_A_FREE_PORT.replace('exec weir "$@"', 'exec weir "$@" --kafka-port 0')),
+    Typed(KAFKA, "weirctl stream create"),
+    Typed(KAFKA, "import", run=f". ./billing.env; {PYTHON}"),
     Typed("docs/using/kinesis.md", "import boto3", before="weir stream create orders", run=PYTHON),
     Typed("docs/using/kinesis.md", "import { KinesisClient", "shardId-", run="cp typed typed.mjs && node typed.mjs"),
     Typed("docs/using/localstack.md", "mkdir ready.d", run=ON_A_FREE_PORT),
@@ -153,6 +157,7 @@ OTHERS = {
     ("README.md", "./deploy/local/quickstart"): "installs packages and builds; tests/integration/local_cluster and tests/run are these commands",
     ("README.md", "docker build"): "needs a Docker Engine: tests/deploy/compose",
     ("README.md", "helm install"): "needs a Kubernetes: tests/deploy/kubelet",
+    (KAFKA, "deploy/local/weir-local up"): "starts the cluster that this page is given",
     ("docs/using/localstack.md", ""): "tests/system/test_dev_emulation.py, and with Docker tests/deploy/dev_image",
     ("docs/using/python.md", ""): "needs the wheel: tests/python/test_python_programs.py",
     ("docs/using/dev.md", ""): "starts clusters of its own, or needs Docker: tests/integration/dev.py",
@@ -187,6 +192,9 @@ OTHERS = {
     ("docs/using/spark.md", ""): "needs Spark: tests/integration/spark.py",
     ("docs/operating/install.md", "docker build"): "needs a Docker Engine: tests/deploy/compose",
     ("docs/operating/install.md", "helm install"): "needs a Kubernetes: tests/deploy/kubelet",
+    ("docs/operating/install.md", "kafka-listen-port"): "a broker's configuration: tests/system/test_kafka_wire.py",
+    ("docs/operating/install.md", "docker compose"): "needs a Docker Engine: tests/deploy/compose",
+    ("docs/operating/install.md", "helm upgrade"): "needs a Kubernetes: tests/deploy/kubelet",
     ("docs/operating/install.md", "listen kinesis"): "a part of HAProxy's configuration",
     ("docs/reference/cloudwatch.md", "weir_client_metric_sum_total"): "a line of metrics: tests/integration/tables.py",
     ("docs/using/kinesis.md", "keytool"): "ends in a program of the reader's: tests/integration/aws_libraries.py",
@@ -294,7 +302,8 @@ class Readers(contextlib.ExitStack):
             self.close()
             home = tempfile.mkdtemp(prefix="weir-reader-")
             self.callback(shutil.rmtree, home, ignore_errors=True)
-            cluster = self.enter_context(Cluster(self.bin, directory=os.path.join(home, "build", "quickstart"), console=True))
+            cluster = self.enter_context(Cluster(self.bin, directory=os.path.join(home, "build", "quickstart"), console=True,
+                                                 kafka=page == KAFKA))
             self.page, self.reader = page, Reader(cluster, home)
         return self.reader
 
