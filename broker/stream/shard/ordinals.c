@@ -18,17 +18,6 @@ static bool is_tally_known(const struct shard *shard)
     return shard->tally_end == shard->end;
 }
 
-/* A log that has ordinals and no batch is elected only by force (R18), so a LINEAGE follows. Each
- * earlier one took its offsets, which bounds the ordinals that were given. */
-static struct batch_tally tally_of_unknown_past(const struct shard *shard)
-{
-    struct batch_tally tally = batch_tally_begin(shard->log_generation);
-    if (shard->log_generation < shard->generation) {
-        tally.ordinal_end += shard->end / BATCH_LINEAGE_OFFSETS * BATCH_LINEAGE_ORDINALS;
-    }
-    return tally;
-}
-
 enum status ordinals_before_epoch(struct shard *shard, struct batch_tally *out)
 {
     struct store *store = shard->set->store;
@@ -40,9 +29,10 @@ enum status ordinals_before_epoch(struct shard *shard, struct batch_tally *out)
             return status;
         }
     }
+    /* A log that had ordinals and has no batch is elected only by force (R18). Its LINEAGE then
+     * leads to the ordinals of the new generation, which nobody has given yet. */
     if (!out->has_ordinals && shard->wants_ordinals) {
-        *out = has_batch || is_tally_known(shard) ? batch_tally_begin(shard->log_generation)
-                                                  : tally_of_unknown_past(shard);
+        *out = batch_tally_begin(shard->log_generation);
     }
     enum status status = out->has_ordinals ? store_require_ordinals(store) : STATUS_OK;
     if (status == STATUS_IO) {

@@ -264,6 +264,23 @@ TEST(so_does_one_from_a_replica_that_missed_the_switch_or_everything)
     world_close(&w);
 }
 
+TEST(a_log_without_a_batch_stays_within_the_ordinals_of_its_generation)
+{
+    struct world w = {0};
+    world_open(&w);
+    elect(&w, 1, 1);
+    struct shard *shard = recover(&w, 1, 2);
+    assert_int_equal(shard_retain(shard, shard->commit), STATUS_OK);
+    world_settle(&w);
+    world_restart(&w, 1);
+    w.has_ordinals = true;
+    recover(&w, 1, 3);
+    const uint64_t first = put(&w, 1, 3).ordinal;
+    recover(&w, 2, 4);
+    assert_int_equal(put(&w, 2, 3).ordinal, first + SKIP);
+    world_close(&w);
+}
+
 TEST(a_restored_shard_counts_on_from_the_archive)
 {
     struct world w = {0};
