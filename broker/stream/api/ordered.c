@@ -8,7 +8,6 @@
 #include "broker/stream/api/partition.h"
 #include "broker/stream/quota/quota.h"
 #include "broker/stream/shard/ordinals.h"
-#include "proto/route/kafka.h"
 
 enum {
     PAUSE_MS = 10,
@@ -136,7 +135,8 @@ NODISCARD static enum status find_shard(const struct api *api, struct api_batch 
         return error_set(&b->error, STATUS_CLOSING, "broker-%u is stopping", self);
     }
     *out = shards_find(api->options.shards, b->shard);
-    if (*out != NULL && (*out)->open && shard_has_ordinals(*out)) {
+    if (*out != NULL && (*out)->open && (*out)->epoch >= b->topic_epoch &&
+        shard_has_ordinals(*out)) {
         return STATUS_OK;
     }
     const struct route_shard *row = route_shard(api->options.route, b->shard);
@@ -148,12 +148,10 @@ NODISCARD static enum status find_shard(const struct api *api, struct api_batch 
 }
 
 /* Usually without looking up the commit, which may need the disk while the journal is busy. */
-static uint64_t first_ordinal(struct api *api, struct shard *shard)
+static uint64_t first_ordinal(struct api *api, struct shard *shard, uint32_t topic_epoch)
 {
-    const struct route_stream *stream =
-        route_stream(api->options.route, (uint32_t)(shard->id >> 32));
     struct partition_bounds bounds = {0};
-    if (!shard_topic_first(shard, route_topic_first_epoch(stream, shard->id), &bounds.first)) {
+    if (!shard_topic_first(shard, topic_epoch, &bounds.first)) {
         (void)api_partition_bounds(api, shard, &bounds);
     }
     return bounds.first;
@@ -178,7 +176,7 @@ NODISCARD static enum status try_append(struct api *api, struct api_batch *b, bo
     if (status != STATUS_OK) {
         return status;
     }
-    b->first_ordinal = first_ordinal(api, shard);
+    b->first_ordinal = first_ordinal(api, shard, b->topic_epoch);
     b->put = (struct shard_put){.encrypt = b->encrypt,
                                 .created_ms = b->created_ms,
                                 .has_created_ms = b->has_created_ms,

@@ -26,6 +26,7 @@ struct api_order {
  * `done`. */
 struct api_batch {
     uint64_t shard;
+    uint32_t topic_epoch;       /* what a leader of an earlier one appends is not in the topic */
     struct batch_header header; /* the producer's fields */
     struct bytes payload;       /* verified */
     uint64_t data_bytes;        /* what counts for limits, quotas and usage */

@@ -251,6 +251,19 @@ TEST(a_batch_waits_briefly_for_an_announced_leadership)
     end();
 }
 
+/* The stream was switched off and on, and the new epoch has not been granted yet. */
+TEST(the_leader_of_an_earlier_topic_takes_nothing_for_a_later_one)
+{
+    begin();
+    struct api_batch *b = make(100, 1);
+    b->topic_epoch = 3;
+    api_write(writer, b);
+    world_settle(&bench.world);
+    assert_int_equal(b->error.status, STATUS_NOT_LEADER);
+    assert_int_equal(ordinal_end(), 0);
+    end();
+}
+
 TEST(what_waits_of_a_closed_connection_is_stored_only_if_nobody_would_send_it_again)
 {
     begin();
