@@ -8,6 +8,7 @@
 #include "base/minmax.h"
 #include "controller/active/duty.h"
 #include "controller/active/kafka_groups.h"
+#include "proto/net/act_as.h"
 #include "proto/schema/in_arena.h"
 
 enum {
@@ -16,6 +17,7 @@ enum {
     QUEUED_BYTES_MAX = 16 << 20,
     QUEUED_OFFSETS_MAX = 100000,
     RATE_SLOTS = 4096, /* users share a rate if their names have the same hash modulo this */
+    RATE_BYTES = 512,  /* of a commit count as one offset, if that makes more */
     SECOND_US = 1000 * 1000,
 };
 
@@ -114,31 +116,25 @@ static void propose_commits(struct controller *c)
 }
 
 /* A user may be a second ahead of the rate. One large commit may exceed that, and delays the next. */
-static bool is_over_rate(struct controller *c, const char *user, size_t offsets)
+static bool is_throttled(struct controller *c, const char *user, size_t offsets, size_t bytes)
 {
-    uint64_t *until_us =
-        &commits_of(c)->paid_until_us[hash_name(bytes_of_string(user)) % RATE_SLOTS];
+    struct kafka_commits *s = commits_of(c);
+    uint64_t *until_us = &s->paid_until_us[hash_name(bytes_of_string(user)) % RATE_SLOTS];
     uint64_t now_us = controller_now(c) * 1000;
-    if (*until_us > now_us + SECOND_US) {
+    if (*until_us > now_us + SECOND_US || s->bytes > QUEUED_BYTES_MAX ||
+        s->offsets > QUEUED_OFFSETS_MAX) {
+        s->throttled++;
         return true;
     }
-    *until_us = max_u64(*until_us, now_us) +
-                max_u64(offsets, 1) * SECOND_US / c->options.kafka.user_commits;
+    uint64_t cost = max_u64(offsets, bytes / RATE_BYTES + 1);
+    *until_us = max_u64(*until_us, now_us) + cost * SECOND_US / c->options.kafka.user_commits;
     return false;
 }
 
 static void queue_commit(struct controller *c, struct session_call *call,
-                         const Weir__KafkaCommit *commit, const char *user)
+                         const Weir__KafkaCommit *commit, size_t offsets, size_t bytes)
 {
     struct kafka_commits *s = commits_of(c);
-    size_t bytes = weir__kafka_commit__get_packed_size(commit);
-    size_t offsets = kafka_partitions_in(commit->topics, commit->n_topics);
-    if (s->bytes > QUEUED_BYTES_MAX || s->offsets > QUEUED_OFFSETS_MAX ||
-        is_over_rate(c, user, offsets)) {
-        s->throttled++;
-        session_reply_error(call, STATUS_THROTTLED, NULL, "too many offsets are being committed");
-        return;
-    }
     AUTO(free_pointer) uint8_t *packed = malloc(bytes + 1);
     struct queued_commit *q = packed == NULL ? NULL : malloc(sizeof(*q));
     Weir__KafkaCommit *copy =
@@ -187,9 +183,9 @@ void kafka_commits_take(struct controller *c, struct session_call *call,
     commit.n_topics = in->n_topics;
     commit.removes = in->action == GROUP_ACTION(REMOVE_OFFSETS);
     size_t offsets = kafka_partitions_in(in->topics, in->n_topics);
+    size_t bytes = weir__kafka_commit__get_packed_size(&commit);
     kafka_group_error error =
-        offsets + in->n_topics > KAFKA_COMMIT_PARTITIONS_MAX ||
-                weir__kafka_commit__get_packed_size(&commit) > KAFKA_COMMIT_BYTES_MAX
+        offsets + in->n_topics > KAFKA_COMMIT_PARTITIONS_MAX || bytes > KAFKA_COMMIT_BYTES_MAX
             ? GROUP_ERROR(INVALID_COMMIT_OFFSET_SIZE)
             : coordinator_admit_commit(core, controller_now(c), &commit);
     if (!command_is_known(&commit.base)) { /* it would fail the others in its command */
@@ -198,12 +194,15 @@ void kafka_commits_take(struct controller *c, struct session_call *call,
         kafka_groups_reply_error(call, error);
     } else if (coordinator_is_emptying(core, in->group)) {
         session_reply_error(call, STATUS_BUSY, NULL, "the group's last member is leaving");
+    } else if (is_throttled(c, is_tool ? session_caller_name(call) : in->user, offsets, bytes)) {
+        session_reply_error(call, is_tool ? STATUS_BUSY : STATUS_THROTTLED, NULL,
+                            "too many offsets are being committed: see kafka-user-commits");
     } else if (is_tool) {
         Weir__CmdKafkaGroups command = commit_command(c, commits, 1);
         command_for_call(c, call, &COMMAND(KAFKA_GROUPS, kafka_groups, &command),
                          (uint32_t)offsets + 1, answer_tool);
     } else {
-        queue_commit(c, call, &commit, in->user);
+        queue_commit(c, call, &commit, offsets, bytes);
     }
 }
 

@@ -39,8 +39,7 @@ struct kafka_groups {
     struct group_waiter *calling; /* whose call the core has now, until it is answered */
     struct group_pass {
         uint64_t due_ms;
-        bool has_begun;
-        char last[KAFKA_GROUP_NAME_BYTES];
+        uint64_t last; /* the id of a group; 0 */
     } pass;
 };
 
@@ -318,13 +317,12 @@ static void continue_pass(struct controller *c, struct group_pass *pass)
     pass->due_ms = controller_now(c) + PASS_STEP_MS;
     for (uint32_t expiries = 0; expiries < PASS_STEP_EXPIRIES && net_clock_us() < until_us;) {
         struct db_kafka_group row;
-        if (!db_kafka_group_from(c->db, pass->last, pass->has_begun, &row)) {
+        if (!db_kafka_group_next(c->db, pass->last, &row)) {
             uint64_t rest_ms = min_u64(c->options.kafka.retention_ms, KAFKA_EMPTY_GROUP_MS);
             *pass = (struct group_pass){.due_ms = controller_now(c) + rest_ms};
             return;
         }
-        pass->has_begun = true;
-        memcpy(pass->last, row.name, sizeof(pass->last));
+        pass->last = row.id;
         expiries += look_at_group(c, &row);
     }
 }

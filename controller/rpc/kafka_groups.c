@@ -36,21 +36,17 @@ static Weir__KafkaGroup *group_now(struct group_read *r, const struct coordinato
 static void list_groups(struct group_read *r, const struct coordinator *core)
 {
     r->out.groups = arena_take(&r->arena, GROUPS_IN_PAGE * sizeof(Weir__KafkaGroup *));
-    struct db_kafka_group row;
-    bool exists = db_kafka_group_from(r->c->db, r->in->group, false, &row);
-    /* `next` must not name a group that the caller may not see. */
-    for (; exists && !r->arena.failed;
-         exists = db_kafka_group_from(r->c->db, row.name, true, &row)) {
-        if (!rights_probe(r->c, r->call, ACCESS_kafka_DescribeGroup,
-                          (struct access_resource){.kind = ARN_GROUP, .name = row.name})) {
-            continue;
-        }
-        if (r->out.n_groups == GROUPS_IN_PAGE) {
-            r->out.next = (char *)(uintptr_t)arena_copy(&r->arena, bytes_of_string(row.name)).data;
+    struct db_kafka_group row = {.id = r->in->page};
+    for (size_t i = 0; i < GROUPS_IN_PAGE && !r->arena.failed; i++) {
+        if (!db_kafka_group_next(r->c->db, row.id, &row)) {
             return;
         }
-        r->out.groups[r->out.n_groups++] = group_now(r, core, &row);
+        if (rights_probe(r->c, r->call, ACCESS_kafka_DescribeGroup,
+                         (struct access_resource){.kind = ARN_GROUP, .name = row.name})) {
+            r->out.groups[r->out.n_groups++] = group_now(r, core, &row);
+        }
     }
+    r->out.next = row.id;
 }
 
 static void describe_group(struct group_read *r, const struct coordinator *core)

@@ -115,11 +115,11 @@ static void show_pages(struct kafka_request *r, const struct group_page *last)
 
 static relay_control_done on_group_page;
 
-static void ask_for_page(struct kafka_request *r, const char *first, struct group_page *before)
+static void ask_for_page(struct kafka_request *r, uint64_t page, struct group_page *before)
 {
     Weir__KafkaGroupControl call = WEIR__KAFKA_GROUP_CONTROL__INIT;
     call.action = GROUP_ACTION(LIST);
-    call.group = field_of_text(first);
+    call.page = page;
     relay_control(r, &call, on_group_page, before);
 }
 
@@ -141,7 +141,7 @@ static void on_group_page(struct kafka_request *r, void *context, enum kafka_err
             ours->groups[ours->n_groups++] = reply->groups[i];
         }
     }
-    if (reply->next[0] != '\0') {
+    if (reply->next != 0) {
         ask_for_page(r, reply->next, page);
     } else {
         show_pages(r, page);
@@ -151,7 +151,7 @@ static void on_group_page(struct kafka_request *r, void *context, enum kafka_err
 
 static void serve_list_groups(struct kafka_request *r)
 {
-    ask_for_page(r, "", NULL);
+    ask_for_page(r, 0, NULL);
 }
 
 /* ---- DescribeGroups: one group after another ---- */

@@ -92,7 +92,7 @@ static struct member *join_anew(struct coordinator *k, struct group *g, const ch
         member_remove(k, pending);
     }
     (void)snprintf(g->protocol_type, sizeof(g->protocol_type), "%s", protocol_type);
-    heap_put(&k->sessions, &m->session, k->now_ms + NEW_MEMBER_MS);
+    member_heard(k, m);
     if (g->delay.state == DELAY_RUNS) {
         g->delay.state = DELAY_GOES_ON;
     }

@@ -147,7 +147,8 @@ void member_remove(struct coordinator *k, struct member *m)
 
 void member_heard(struct coordinator *k, struct member *m)
 {
-    heap_put(&k->sessions, &m->session, k->now_ms + (uint64_t)m->row->session_ms);
+    heap_put(&k->sessions, &m->session,
+             k->now_ms + (m->phase == MEMBER_NEW ? NEW_MEMBER_MS : (uint64_t)m->row->session_ms));
 }
 
 /* ---- protocols ---- */

@@ -74,10 +74,9 @@ bool db_kafka_group_get(struct db *db, const char *name, struct db_kafka_group *
     return read_kafka_group(db, DB_USE(db, DB_KAFKA_GROUP_GET, name), out);
 }
 
-bool db_kafka_group_from(struct db *db, const char *name, bool is_after, struct db_kafka_group *out)
+bool db_kafka_group_next(struct db *db, uint64_t after, struct db_kafka_group *out)
 {
-    return read_kafka_group(
-        db, DB_USE(db, is_after ? DB_KAFKA_GROUP_AFTER : DB_KAFKA_GROUP_FROM, name), out);
+    return read_kafka_group(db, DB_USE(db, DB_KAFKA_GROUP_NEXT, after), out);
 }
 
 void db_kafka_group_put(struct db *db, struct db_kafka_group *group)

@@ -25,10 +25,8 @@ struct db_kafka_totals {
 struct db_kafka_totals db_kafka_totals(struct db *db);
 
 bool db_kafka_group_get(struct db *db, const char *name, struct db_kafka_group *out);
-/* The first by name that is not below `name`; or, with `is_after`, that is above it. `name` may be
- * out->name. */
-bool db_kafka_group_from(struct db *db, const char *name, bool is_after,
-                         struct db_kafka_group *out);
+/* The first whose id is above `after`. */
+bool db_kafka_group_next(struct db *db, uint64_t after, struct db_kafka_group *out);
 /* Gives a new one its id, and keeps the totals. */
 void db_kafka_group_put(struct db *db, struct db_kafka_group *group);
 /* With its members and offsets. */
