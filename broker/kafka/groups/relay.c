@@ -43,7 +43,7 @@ static void end_relay(struct relay *x, enum kafka_error error, const void *reply
     struct kafka_request *r = x->r;
     list_remove(&x->node);
     r->on_gone = NULL;
-    if (x->member_done != NULL) {
+    if (x->method == RPC_KAFKA_MEMBER) {
         x->member_done(r, error, reply);
     } else {
         x->control_done(r, x->context, error, reply);
@@ -96,8 +96,8 @@ static void on_relayed(struct session_request *attempt, const struct session_rep
         return;
     }
     const void *message = protobuf_c_message_unpack(
-        x->member_done != NULL ? &weir__kafka_member_reply__descriptor
-                               : &weir__kafka_group_reply__descriptor,
+        x->method == RPC_KAFKA_MEMBER ? &weir__kafka_member_reply__descriptor
+                                      : &weir__kafka_group_reply__descriptor,
         IN_ARENA(&x->r->arena), reply->attachment.size, reply->attachment.data);
     end_relay(x, message == NULL ? KAFKA_UNKNOWN_SERVER_ERROR : KAFKA_NONE, message);
 }
