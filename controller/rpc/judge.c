@@ -99,6 +99,11 @@ static bool judge_kafka_group(struct judgment *j, const Weir__KafkaGroupControl 
         is_allowed =
             judge_rule(j, ACCESS_kafka_UseOffsets, rights_stream(j->c, in->topics[i]->stream));
     }
+    /* The audit log counts AlterGroup as a use, because heartbeats need it. */
+    if ((in->action == GROUP_ACTION(SET_OFFSETS) || in->action == GROUP_ACTION(REMOVE_OFFSETS)) &&
+        (is_allowed || j->task == JUDGE_HAS_NOTED)) {
+        access_note(&j->caller, "kafka-cluster:SetOffsets", &group);
+    }
     return is_allowed;
 }
 

@@ -302,6 +302,13 @@ def test_a_refusal_does_not_tell_what_exists(kafka, admin):
     assert produce(kafka.connect(), "_weir_ledger@1") == TOPIC_DENIED
 
 
+def test_the_work_for_refused_names_is_bounded(kafka, admin):
+    connection = kafka.as_user(admin.user(policy("kinesis:*", stream_arn("ours*")))).connect()
+    for count, error in (999, UNKNOWN_TOPIC), (1000, TOPIC_DENIED):
+        names = [f"a{i}" for i in range(count)] + ["ours"]
+        assert connection.call("Metadata", topics=[{"name": name} for name in names], allow_auto_topic_creation=False).topics[-1].error_code == error
+
+
 def test_old_records_need_their_former_key(kafka, admin):
     topic, keys = kafka.create_topic(), [admin.kms.create_key()["KeyMetadata"]["Arn"] for _ in range(2)]
     for key in keys:
@@ -357,6 +364,22 @@ def test_the_audit_trail_has_changes_and_denials(kafka, admin, cluster):
     assert {event["resources"][0]["ARN"]: event["requestParameters"] for event in events if event["eventName"] == "CreateStream"} == {
         stream_arn(names[0]): common | {"numPartitions": 1, "configs": {"segment.ms": "5000"}},
         stream_arn(names[1]): common | {"numPartitions": 2, "configs": {"ssl.key.password": "HIDDEN_DUE_TO_SECURITY_REASONS"}}}
+
+
+def test_a_reset_of_offsets_is_a_change_but_a_run_of_commits_only_one(kafka, admin, cluster):
+    def commit(connection, group, offset):
+        topics = [{"name": topic, "partitions": [{"partition_index": 0, "committed_offset": offset, "committed_metadata": ""}]}]
+        response = connection.call("OffsetCommit", group_id=group, generation_id_or_member_epoch=-1, member_id="", topics=topics)
+        assert response.topics[0].partitions[0].error_code == 0
+
+    topic, group, user = kafka.create_topic(), unique("group"), admin.user(KINESIS, policy("kafka-cluster:AlterGroup"))
+    consumer = kafka.as_user(user).connect()
+    for offset in range(1, 5):
+        commit(consumer, group, offset)
+    commit(kafka.as_user(user).connect(), group, 0)
+    events = wait_for("two events", 20, lambda: len(found := audit(cluster, "--name", user.name, "--changes")) >= 2 and found)
+    assert {(event["eventName"], event["resources"][0]["ARN"].split(":")[-1]) for event in events} == {("SetOffsets", f"group/{group}")}
+    assert sorted(event["requestParameters"]["offsets"][topic]["0"] for event in events) == [0, 1]
 
 
 # ---- verifiers ----

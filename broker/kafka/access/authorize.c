@@ -1,12 +1,15 @@
 #include "base/check.h"
+#include "base/hash.h"
 #include "base/minmax.h"
 #include "broker/gateway/service.h"
 #include "broker/kafka/access/private.h"
 #include "proto/route/kafka.h"
 
 enum {
-    NAME_BYTES = 512,        /* more than any valid name has */
-    REFUSALS_TOLD_MAX = 100, /* in one response */
+    NAME_BYTES = 512,         /* more than any valid name has */
+    REFUSALS_TOLD_MAX = 100,  /* in one response */
+    REFUSED_NAMES_MAX = 1000, /* in one request: each takes a decision for every rule of Kinesis */
+    COMMIT_PAUSE_MS = 10 * 60 * 1000, /* ends a run of commits */
 };
 
 /* ---- callers and resources ---- */
@@ -131,7 +134,10 @@ enum kafka_error kafka_authorize_name(struct kafka_request *r, enum access_rule 
                                       struct bytes name)
 {
     char text[NAME_BYTES];
-    return decide(r, rule, stream_named(r, name, text));
+    /* A new stream gets neither the tags nor the policy of one that is being deleted. */
+    return decide(r, rule,
+                  rule == ACCESS_kinesis_CreateStream ? access_stream(text_of(name, text), NULL)
+                                                      : stream_named(r, name, text));
 }
 
 enum kafka_error kafka_authorize_group(struct kafka_request *r, enum access_rule rule,
@@ -164,6 +170,21 @@ enum kafka_error kafka_authorize_batches(struct kafka_request *r, const struct r
     return error_of(r, access_decide_batches(&caller, &resource, batches, why), ARN_STREAM, why);
 }
 
+void kafka_note_outside_commit(struct kafka_request *r, const char *group)
+{
+    uint64_t hash = hash_name(bytes_of_string(group)), now_ms = kafka_now_ms(r->kafka);
+    struct commit_run *run = &caller_of(r->connection)->runs[hash % COMMIT_RUNS];
+    if (run->group != hash || now_ms >= run->until_ms) {
+        const struct change change = {r, group};
+        struct access_caller caller = access_caller_of(r);
+        caller.by.write_parameters = change_write_parameters;
+        caller.by.input = &change;
+        access_note(&caller, "kafka-cluster:SetOffsets",
+                    &(struct access_resource){.kind = ARN_GROUP, .name = group});
+    }
+    *run = (struct commit_run){.group = hash, .until_ms = now_ms + COMMIT_PAUSE_MS};
+}
+
 /* ---- lists ---- */
 
 bool kafka_shows_stream(struct kafka_request *r, const struct route_stream *stream)
@@ -174,6 +195,9 @@ bool kafka_shows_stream(struct kafka_request *r, const struct route_stream *stre
 
 bool kafka_shows_name(struct kafka_request *r, struct bytes name)
 {
+    if (r->access.refusals >= REFUSED_NAMES_MAX) {
+        return false;
+    }
     char text[NAME_BYTES];
     const struct access_caller caller = access_caller_of(r);
     const struct access_resource stream = stream_named(r, name, text);

@@ -38,13 +38,17 @@ NODISCARD enum kafka_error kafka_authorize_batches(struct kafka_request *r,
 /* Whether Metadata lists it. Leaves no trace. */
 bool kafka_shows_stream(struct kafka_request *r, const struct route_stream *stream);
 /* The same for a name that the client asked for. Most clients give up there, so a refusal enters the
- * audit log. */
+ * audit log. After 1,000 refusals, the request's other names are refused too. */
 bool kafka_shows_name(struct kafka_request *r, struct bytes name);
 
 /* ---- groups: GROUP_AUTHORIZATION_FAILED ---- */
 
 NODISCARD enum kafka_error kafka_authorize_group(struct kafka_request *r, enum access_rule rule,
                                                  struct bytes group);
+/* Notes an allowed OffsetCommit from outside its group as a change, since tools reset offsets in
+ * that way. Consumers that assign partitions themselves commit so all the time, so only the first of
+ * a connection's run of commits is noted. */
+void kafka_note_outside_commit(struct kafka_request *r, const char *group);
 
 /* ---- whether it would be allowed, for lists; these leave no trace ---- */
 

@@ -5,6 +5,7 @@
 #include "broker/kafka/access/private.h"
 
 enum { CONFIGS_MAX = 64 }; /* more than there are */
+enum { OFFSETS_MAX = 1024 };
 
 /* Handlers decide in the order of the request, so a search that begins where the last one ended is
  * short. Returns the index of its `step`th try. */
@@ -61,6 +62,25 @@ static void add_alteration(const struct change *change, struct arena *arena, str
     }
 }
 
+/* Offsets by topic and partition. */
+static void add_offsets(const struct change *change, struct arena *arena, struct value *to)
+{
+    const struct kafka_offset_commit_request *in = &change->request->in.offset_commit;
+    struct value *topics = value_add_map(arena, to, "offsets");
+    uint32_t count = 0;
+    for (uint32_t t = 0; t < in->topics.count && count++ < OFFSETS_MAX; t++) {
+        const struct kafka_offset_commit_topic *topic = &in->topics.at[t];
+        struct value *offsets = value_add_map(arena, topics, topic->name);
+        for (uint32_t p = 0; p < topic->partitions.count && count++ < OFFSETS_MAX; p++) {
+            const struct kafka_offset_commit_partition *one = &topic->partitions.at[p];
+            const struct bytes index = arena_format(arena, "%d", one->partition_index);
+            if (index.data != NULL) {
+                value_add_int(arena, offsets, (const char *)index.data, one->committed_offset);
+            }
+        }
+    }
+}
+
 void change_write_parameters(const void *input, struct json *out)
 {
     const struct change *change = input;
@@ -68,7 +88,9 @@ void change_write_parameters(const void *input, struct json *out)
     AUTO(arena_release) struct arena arena = {0};
     struct value *all = value_new(&arena, VALUE_STRUCT);
     value_add_text(&arena, all, "kafkaRequest", kafka_apis[api].name);
-    if (api == KAFKA_API_CREATE_TOPICS) {
+    if (api == KAFKA_API_OFFSET_COMMIT) {
+        add_offsets(change, &arena, all);
+    } else if (api == KAFKA_API_CREATE_TOPICS) {
         add_creation(change, &arena, all);
     } else if (api == KAFKA_API_INCREMENTAL_ALTER_CONFIGS) {
         add_alteration(change, &arena, all);

@@ -7,6 +7,7 @@
 enum {
     AGENT_BYTES = 128,
     ALLOWANCES = 32,
+    COMMIT_RUNS = 16,
     RESOURCE_TYPE_TOPIC = 2, /* in requests about settings */
 };
 
@@ -49,6 +50,9 @@ struct caller {
     uint64_t keys_version, checked_ms; /* when its key was last found enabled */
     uint32_t named_at;                 /* parameters.c: where the last search ended */
     char agent[AGENT_BYTES];           /* from its first client ID */
+    struct commit_run {
+        uint64_t group, until_ms;
+    } runs[COMMIT_RUNS]; /* of commits from outside a group, by the hash of its name */
 };
 
 static inline struct caller *caller_of(const struct kafka_connection *c)

@@ -103,9 +103,12 @@ void serve_offset_commit(struct kafka_request *r)
     }
     if (kafka_partitions_in(call.topics, call.n_topics) == 0) {
         kafka_respond(r);
-    } else {
-        relay_control(r, &call, on_commit, NULL);
+        return;
     }
+    if (call.generation < 0) {
+        kafka_note_outside_commit(r, in->group_id);
+    }
+    relay_control(r, &call, on_commit, NULL);
 }
 
 /* ---- OffsetFetch ---- */
