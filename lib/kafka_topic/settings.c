@@ -267,6 +267,26 @@ struct kafka_effects kafka_effects_of(const Weir__StreamAttributes *stream, uint
     return after;
 }
 
+static const char *value_now(const Weir__StreamAttributes *stream, uint32_t hours, const char *name,
+                             char number[KAFKA_SETTING_NUMBER_BYTES])
+{
+    const struct kafka_setting *setting = kafka_setting_find(bytes_of_string(name));
+    const char *value = kafka_setting_value(setting, stream, hours, number);
+    return value != NULL ? value : setting->fallback;
+}
+
+/* This counts even while "compact" suspends them. Otherwise retention.ms=1 and cleanup.policy=delete,
+ * sent together, could each look harmless. */
+static bool lowers_retention(const Weir__StreamAttributes *stream, uint32_t hours,
+                             const Weir__KafkaChange *change)
+{
+    char number[KAFKA_SETTING_NUMBER_BYTES];
+    return (is_named(change, BY_TIME) && hours_of(value_after(stream, change, BY_TIME)) <
+                                             hours_of(value_now(stream, hours, BY_TIME, number))) ||
+           (is_named(change, BY_SIZE) && mib_of(value_after(stream, change, BY_SIZE)) - 1 <
+                                             mib_of(value_now(stream, hours, BY_SIZE, number)) - 1);
+}
+
 unsigned kafka_change_needs(const Weir__StreamAttributes *stream, uint32_t hours,
                             const Weir__KafkaChange *change)
 {
@@ -277,7 +297,8 @@ unsigned kafka_change_needs(const Weir__StreamAttributes *stream, uint32_t hours
         (size_t)is_named(change, BY_TIME) + is_named(change, BY_SIZE) + is_named(change, POLICY);
     size_t others = change->n_set + change->n_remove - of_retention - is_named(change, MESSAGE);
     unsigned needs = is_named(change, MESSAGE) ? KAFKA_NEEDS_RECORD_SIZE : 0;
-    if (after.retention_hours < hours || size_after < size) {
+    if (after.retention_hours < hours || size_after < size ||
+        lowers_retention(stream, hours, change)) {
         needs |= KAFKA_NEEDS_SHORTER;
     }
     if (after.retention_hours > hours || size_after > size ||

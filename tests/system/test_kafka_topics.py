@@ -264,6 +264,26 @@ def test_each_change_needs_its_kinesis_action(kafka, admin):
     assert [result.error_code for result in results] == [DENIED] * 4
 
 
+def test_a_retention_waits_unchanged_while_a_topic_is_compact(cluster, kafka, admin):
+    name = kafka.create_topic()
+    ctl(cluster, f"stream retention {name} 30d")
+    connection = kafka.as_user(admin.user(policy("kinesis:IncreaseStreamRetentionPeriod"))).connect()
+    wait_for("the policy is known", 30, lambda: alter(connection, name, (SET, "cleanup.policy", "compact")).error_code == 0)
+    assert alter(connection, name, (SET, "retention.ms", "1")).error_code == DENIED
+    ctl(cluster, f"stream kafka {name} on --unset cleanup.policy")
+    assert describe(cluster, name)["retention_hours"] == 30 * 24
+
+
+def test_the_tags_of_a_deleted_topic_allow_no_new_one(kafka, admin):
+    name = kafka.create_topic()
+    admin.kinesis.add_tags_to_stream(StreamName=name, Tags={"team": "ours"})
+    connection = kafka.as_user(admin.user(policy("kinesis:*", Condition={"StringEquals": {"aws:ResourceTag/team": "ours"}}))).connect()
+    wait_for("the tag is known", 30, lambda: connection.topic(name).error_code == 0)
+    deleted = connection.send("DeleteTopics", topics=[{"name": name}], timeout_ms=60000)
+    created = connection.send("CreateTopics", topics=[new_topic(name)], timeout_ms=60000)
+    assert (deleted().responses[0].error_code, created().topics[0].error_code) == (0, DENIED)
+
+
 # ---- restores and upgrades ----
 
 def test_a_restored_backup_gives_no_offset_two_contents(own_cluster, own_kafka):

@@ -65,6 +65,19 @@ static bool put_setting(Weir__KafkaTopic *topic, const Weir__KafkaSetting *from)
     return true;
 }
 
+/* A retention that was set through the stream is not among the settings, but must return when
+ * cleanup.policy=compact ends. */
+static bool store_retention(struct control *c, const char *name)
+{
+    char number[KAFKA_SETTING_NUMBER_BYTES];
+    Weir__KafkaSetting setting = WEIR__KAFKA_SETTING__INIT;
+    setting.name = (char *)(uintptr_t)name;
+    setting.value = number;
+    return kafka_setting_value(kafka_setting_find(bytes_of_string(name)), c->attributes,
+                               c->stream.retention_hours, number) != number ||
+           put_setting(c->attributes->kafka, &setting);
+}
+
 /* Changes only the copies in `c`. */
 static bool take_settings(struct control *c, const Weir__KafkaChange *in)
 {
@@ -74,6 +87,10 @@ static bool take_settings(struct control *c, const Weir__KafkaChange *in)
         command_refuse(c->result, STATUS_INVALID,
                        "Stream %s is archived, so its retention.bytes must be -1.", c->stream.name);
         return false;
+    }
+    if (after.keeps_all &&
+        !(store_retention(c, "retention.ms") && store_retention(c, "retention.bytes"))) {
+        return control_no_memory(c);
     }
     for (size_t i = 0; i < in->n_remove; i++) {
         remove_setting(a->kafka, in->remove[i]);

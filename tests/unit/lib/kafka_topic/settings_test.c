@@ -134,6 +134,13 @@ TEST(whatever_deletes_records_needs_that_permission)
     assert_int_equal(
         kafka_change_needs(TOPIC("cleanup.policy=compact"), FOREVER, CHANGE("cleanup.policy")),
         KAFKA_NEEDS_SHORTER);
+    const Weir__StreamAttributes *compact = TOPIC("cleanup.policy=compact retention.ms=-1");
+    assert_int_equal(kafka_change_needs(compact, FOREVER, CHANGE("retention.ms")),
+                     KAFKA_NEEDS_SHORTER);
+    assert_int_equal(kafka_change_needs(compact, FOREVER, CHANGE("retention.bytes=1")),
+                     KAFKA_NEEDS_SHORTER);
+    assert_int_equal(kafka_change_needs(compact, FOREVER, CHANGE("cleanup.policy")),
+                     KAFKA_NEEDS_LONGER);
     assert_int_equal(kafka_change_needs(TOPIC(""), 24, CHANGE("max.message.bytes segment.ms=5")),
                      KAFKA_NEEDS_RECORD_SIZE | KAFKA_NEEDS_MODE);
 }
