@@ -65,6 +65,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct bytes url;
     try_scram(input, &arena);
     try_url(input, &arena);
+    if (sasl_msk_url(input, &arena, &url) == STATUS_OK) {
+        try_url(url, &arena);
+    }
     if (sasl_read_bearer(input, &bearer)) {
         check_within(bearer.token, input);
         if (sasl_token_url(bearer.token, &arena, &url) == STATUS_OK) {

@@ -119,10 +119,10 @@ def test_only_the_right_steps_lead_in(kafka):
     assert not is_served(kafka.connect(log_in=False))
     for version, mechanism, error in (1, "PLAIN", NO_SUCH_MECHANISM), (1, "SCRAM-SHA-256", NO_SUCH_MECHANISM), (0, "SCRAM-SHA-512", OLD_VERSION):
         response = (connection := kafka.connect(log_in=False)).call("SaslHandshake", version, mechanism=mechanism)
-        assert (response.error_code, list(response.mechanisms)) == (error, ["SCRAM-SHA-512", "OAUTHBEARER"]) and connection.is_closed()
+        assert (response.error_code, list(response.mechanisms)) == (error, ["SCRAM-SHA-512", "OAUTHBEARER", "AWS_MSK_IAM"]) and connection.is_closed()
     assert (connection := kafka.connect(log_in=False)).call("SaslAuthenticate", auth_bytes=b"n,,n=a,r=b").error_code == ILLEGAL_STATE
     assert connection.is_closed()
-    for mechanism in "SCRAM-SHA-512", "OAUTHBEARER":
+    for mechanism in "SCRAM-SHA-512", "OAUTHBEARER", "AWS_MSK_IAM":
         (connection := kafka.connect(log_in=False)).call("SaslHandshake", mechanism=mechanism)
         assert connection.call("SaslAuthenticate", auth_bytes=b"\0user\0password").error_code == LOGIN_FAILED and connection.is_closed()
     (halfway := kafka.connect(log_in=False)).call("SaslHandshake", mechanism="SCRAM-SHA-512")

@@ -12,7 +12,10 @@
 
 #define SCRAM       "SCRAM-SHA-512"
 #define OAUTHBEARER "OAUTHBEARER"
+#define MSK         "AWS_MSK_IAM"
 #define CONNECT     SIGNING_KAFKA_NAME ":Connect"
+
+#define MSK_REPLY "{\"version\":\"" SASL_MSK_VERSION "\",\"request-id\":\"weir\"}"
 
 /* For an unknown key and a wrong secret alike. */
 #define INVALID_CREDENTIALS "Authentication failed: the access key or its secret is not valid."
@@ -52,25 +55,25 @@ static enum kafka_error begin_login(struct kafka_request *r)
 {
     struct caller *caller = caller_of(r->connection);
     const char *mechanism = r->in.sasl_handshake.mechanism;
-    bool is_scram = strcmp(mechanism, SCRAM) == 0;
-    /* As in Kafka, only a session that ends can be renewed, and only by its own mechanism. */
+    bool is_scram = strcmp(mechanism, SCRAM) == 0, is_msk = strcmp(mechanism, MSK) == 0;
+    /* As in Kafka, only a session that ends can be renewed, and only by a signed URL. */
     bool is_renewal = caller->phase == LOGIN_DONE && caller->identity.until_ms != UINT64_MAX;
     if (caller->phase != LOGIN_NONE && !is_renewal) {
         return KAFKA_ILLEGAL_SASL_STATE;
     }
-    if (strcmp(mechanism, OAUTHBEARER) != 0 && (!is_scram || is_renewal)) {
+    if (strcmp(mechanism, OAUTHBEARER) != 0 && !is_msk && (!is_scram || is_renewal)) {
         return KAFKA_UNSUPPORTED_SASL_MECHANISM;
     }
     if (r->header.version == 0) { /* its messages would follow without Kafka's headers */
         return KAFKA_UNSUPPORTED_VERSION;
     }
-    caller->phase = is_scram ? LOGIN_SCRAM_FIRST : LOGIN_TOKEN;
+    caller->phase = is_scram ? LOGIN_SCRAM_FIRST : is_msk ? LOGIN_MSK : LOGIN_TOKEN;
     return KAFKA_NONE;
 }
 
 void login_handshake(struct kafka_request *r)
 {
-    static const char *mechanisms[] = {SCRAM, OAUTHBEARER};
+    static const char *mechanisms[] = {SCRAM, OAUTHBEARER, MSK};
     struct kafka_sasl_handshake_response *out = &r->out.sasl_handshake;
     enum kafka_error error = begin_login(r);
     out->error_code = (int16_t)error;
@@ -81,7 +84,7 @@ void login_handshake(struct kafka_request *r)
                          "the client sent SaslHandshake in version 0, and must use 1");
     } else if (error == KAFKA_UNSUPPORTED_SASL_MECHANISM) {
         kafka_disconnect(r->connection, "the client asked for another SASL mechanism than " SCRAM
-                                        " or " OAUTHBEARER);
+                                        ", " OAUTHBEARER " or " MSK);
     } else if (error != KAFKA_NONE && caller_of(r->connection)->phase != LOGIN_DONE) {
         kafka_disconnect(r->connection, "the client sent SaslHandshake twice");
     }
@@ -146,10 +149,13 @@ static uint64_t credentials_end_ms(struct bytes token, struct arena *arena)
 static void check_token(struct kafka_request *r, struct check *c)
 {
     struct kafka *k = r->kafka;
-    struct sasl_bearer bearer;
+    const struct bytes message = r->in.sasl_authenticate.auth_bytes;
+    bool is_msk = caller_of(r->connection)->phase == LOGIN_MSK;
+    struct sasl_bearer bearer = {0};
     struct bytes url;
-    if (!sasl_read_bearer(r->in.sasl_authenticate.auth_bytes, &bearer) ||
-        sasl_token_url(bearer.token, &c->arena, &url) != STATUS_OK) {
+    if (is_msk ? sasl_msk_url(message, &c->arena, &url) != STATUS_OK
+               : !sasl_read_bearer(message, &bearer) ||
+                     sasl_token_url(bearer.token, &c->arena, &url) != STATUS_OK) {
         refuse(c, EXCEPTION_INCOMPLETE_SIGNATURE,
                "The message has no token of AWS's signers for MSK.");
         return;
@@ -169,6 +175,9 @@ static void check_token(struct kafka_request *r, struct check *c)
         return;
     }
     c->signer = verified.caller;
+    if (is_msk) {
+        c->reply = bytes_of_string(MSK_REPLY);
+    }
     c->expires_ms = min_u64(verified.expires_ms, credentials_end_ms(c->signer.token, &c->arena));
     if (bearer.acts_as.size > 0 &&
         !bytes_equal(bearer.acts_as, bytes_of_string(c->signer.principal))) {
@@ -262,7 +271,7 @@ static void check_credentials(struct kafka_request *r)
 {
     const struct caller *caller = caller_of(r->connection);
     AUTO(check_release) struct check c = {.arena.limit = CHECK_BYTES_MAX};
-    (caller->phase == LOGIN_TOKEN ? check_token : check_proof)(r, &c);
+    (caller->phase == LOGIN_SCRAM_FINAL ? check_proof : check_token)(r, &c);
     if (c.status == STATUS_OK && !keeps_caller(caller, &c)) {
         refuse(&c, EXCEPTION_INVALID_SIGNATURE, "A connection cannot change its user or role.");
     }
@@ -311,6 +320,7 @@ void login_authenticate(struct kafka_request *r)
         break;
     case LOGIN_SCRAM_FINAL:
     case LOGIN_TOKEN:
+    case LOGIN_MSK:
         check_credentials(r);
         break;
     case LOGIN_NONE:

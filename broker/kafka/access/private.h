@@ -35,9 +35,10 @@ struct identity {
 
 enum login_phase {
     LOGIN_NONE,
-    LOGIN_SCRAM_FIRST, /* these three name the message that is awaited */
+    LOGIN_SCRAM_FIRST, /* these four name the message that is awaited */
     LOGIN_SCRAM_FINAL,
     LOGIN_TOKEN,
+    LOGIN_MSK,
     LOGIN_DONE,
 };
 

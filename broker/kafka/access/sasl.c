@@ -2,7 +2,10 @@
 
 #include <strings.h>
 
+#include "base/cleanup.h"
+#include "base/json_tree.h"
 #include "base/text.h"
+#include "base/url.h"
 #include "lib/aws/api_error.h"
 
 enum { BEARER_SEPARATOR = 1, KEY_TEXT_BYTES = (SCRAM_KEY_BYTES + 2) / 3 * 4 };
@@ -186,4 +189,51 @@ enum status sasl_token_url(struct bytes token, struct arena *arena, struct bytes
     }
     *out = bytes_of(url, size);
     return STATUS_OK;
+}
+
+/* ---- AWS_MSK_IAM ---- */
+
+/* Empty unless the member is a string. */
+static struct bytes member_text(const struct node *object, const char *name)
+{
+    const struct node *member = node_get(object, name);
+    return member != NULL && member->kind == NODE_STRING ? member->text : bytes_of_string("");
+}
+
+enum status sasl_msk_url(struct bytes message, struct arena *arena, struct bytes *out)
+{
+    static const struct {
+        const char *member, *parameter;
+    } names[] = {{"action", "?Action="},
+                 {"x-amz-algorithm", "&X-Amz-Algorithm="},
+                 {"x-amz-credential", "&X-Amz-Credential="},
+                 {"x-amz-date", "&X-Amz-Date="},
+                 {"x-amz-expires", "&X-Amz-Expires="},
+                 {"x-amz-security-token", "&X-Amz-Security-Token="},
+                 {"x-amz-signedheaders", "&X-Amz-SignedHeaders="},
+                 {"x-amz-signature", "&X-Amz-Signature="}};
+    const struct node *object = NULL;
+    struct error error;
+    enum status status = node_parse(arena, message, 2, &object, &error);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    if (!bytes_equal(member_text(object, "version"), bytes_of_string(SASL_MSK_VERSION))) {
+        return STATUS_INVALID;
+    }
+    AUTO(buf_release) struct buf query = {0};
+    for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++) {
+        const struct bytes value = member_text(object, names[i].member);
+        if (value.size > 0 &&
+            (buf_append(&query, names[i].parameter, strlen(names[i].parameter)) != STATUS_OK ||
+             url_encode(value, false, &query) != STATUS_OK)) {
+            return STATUS_NO_MEMORY;
+        }
+    }
+    if (query.size == 0) {
+        return STATUS_INVALID;
+    }
+    *out = arena_format(arena, "https://%.*s/%.*s", PRINT_BYTES(member_text(object, "host")),
+                        PRINT_BYTES(buf_bytes(&query)));
+    return arena->failed ? STATUS_NO_MEMORY : STATUS_OK;
 }

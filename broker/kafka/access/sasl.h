@@ -1,5 +1,5 @@
-/* The messages of SCRAM (RFC 5802) and OAUTHBEARER (RFC 7628), as Kafka reads them. Results borrow
- * from the message. False: it is malformed. Pure. */
+/* The messages of SCRAM (RFC 5802) and OAUTHBEARER (RFC 7628), as Kafka reads them, and of MSK's own
+ * mechanism. Results borrow from the message. False: it is malformed. Pure. */
 #pragma once
 
 #include "base/arena.h"
@@ -50,3 +50,8 @@ NODISCARD bool sasl_read_bearer(struct bytes message, struct sasl_bearer *out);
 
 /* A token of MSK's signers is a URL in base64url. INVALID; NO_MEMORY. */
 NODISCARD enum status sasl_token_url(struct bytes token, struct arena *arena, struct bytes *out);
+
+/* The message of AWS_MSK_IAM is the same URL as a JSON object, with its names in lower case:
+ * {"version": "2020_10_22", "host": HOST, "action": ..., "x-amz-date": ...}. INVALID; NO_MEMORY. */
+#define SASL_MSK_VERSION "2020_10_22"
+NODISCARD enum status sasl_msk_url(struct bytes message, struct arena *arena, struct bytes *out);

@@ -162,3 +162,41 @@ TEST(all_of_a_url_but_its_user_agent_is_signed)
         assert_int_equal(outcome.result.is_mismatch, cases[i].is_mismatch);
     }
 }
+
+/* ---- AWS_MSK_IAM ---- */
+
+TEST(the_message_of_msk_is_a_url)
+{
+    static const char good[] =
+        "{\"version\":\"2020_10_22\","
+        "\"host\":\"kafka.us-east-1.amazonaws.com\","
+        "\"user-agent\":\"x\","
+        "\"action\":\"kafka-cluster:Connect\","
+        "\"x-amz-algorithm\":\"AWS4-HMAC-SHA256\","
+        "\"x-amz-credential\":\"AKIDEXAMPLE/20150830/us-east-1/kafka-cluster/aws4_request\","
+        "\"x-amz-date\":\"20150830T123600Z\","
+        "\"x-amz-expires\":\"900\","
+        "\"x-amz-security-token\":\"a/b+c=\","
+        "\"x-amz-signedheaders\":\"host\","
+        "\"x-amz-signature\":\"9131f73a221985154d7c0ea231be86fdcca6cbce25185a89d1383e7ecd426bfc\"}";
+    static const char *const bad[] = {
+        "",
+        "[]",
+        "{\"version\":\"2020_10_22\"}",
+        "{\"version\":\"2020_10_22\",\"action\":1}",
+        "{\"version\":\"2030_01_01\",\"action\":\"a\"}",
+        "{\"version\":\"2020_10_22\",\"action\":\"a\",\"action\":\"b\"}"};
+    AUTO(arena_release) struct arena arena = {0};
+    const struct sigv4_rules rules = example_rules(SIGNED_MS);
+    struct sigv4_presigned result;
+    struct api_error error;
+    struct bytes url;
+    assert_int_equal(sasl_msk_url(bytes_of_string(good), &arena, &url), STATUS_OK);
+    assert_int_equal(
+        sigv4_verify_presigned(url, "kafka-cluster:Connect", &rules, &arena, &result, &error),
+        STATUS_OK);
+    assert_text(result.caller.token, "a/b+c=");
+    for (size_t i = 0; i < COUNT(bad); i++) {
+        assert_int_equal(sasl_msk_url(bytes_of_string(bad[i]), &arena, &url), STATUS_INVALID);
+    }
+}
