@@ -50,6 +50,9 @@ def topics():
         yield request(f"IncrementalAlterConfigs {name}={text}", f"kinesis_{rule} kafka_topic",
                       {"resources": [resource | {"configs": [{"name": name, "config_operation": SET, "value": text}]}]},
                       given="weirctl stream retention {kafka_topic} 48h")
+    yield request("AlterConfigs", "kinesis_UpdateMaxRecordSize kafka_topic; kinesis_DecreaseStreamRetentionPeriod kafka_topic",
+                  {"resources": [resource | {"configs": [{"name": "max.message.bytes", "value": "5000"}]}]},
+                  given="weirctl stream retention {kafka_topic} 200h")
 
 
 def groups():

@@ -6,7 +6,8 @@ import time
 from pathlib import Path
 
 import pytest
-from confluent_kafka.admin import AdminClient, NewTopic
+from confluent_kafka import KafkaException
+from confluent_kafka.admin import AdminClient, NewPartitions, NewTopic
 from old_programs import programs_of
 
 from harness import Cluster, policy, unique, wait_for
@@ -240,6 +241,29 @@ def test_a_topic_and_its_stream_have_one_retention(cluster, kafka):
     assert retention() == (1, 3 << 20)
     assert describe(cluster, name)["kafka"]["settings"] == {"retention.bytes": "3000000", "retention.ms": "1", "segment.ms": "5000"}
     assert "does not compact" in refusal(cluster, f"stream kafka {name} on --set max.compaction.lag.ms=5")
+
+
+@pytest.mark.main
+def test_the_older_request_replaces_all_settings(cluster, kafka):
+    def replace(settings, version=None, topic=None, **more):
+        resource = {"resource_type": TOPIC, "resource_name": topic or name, "configs": new_topic(name, settings)["configs"]}
+        return connection.call("AlterConfigs", version, resources=[resource], **more).responses[0].error_code
+
+    name, connection = kafka.create_topic(1, {"retention.ms": 3600000, "segment.ms": 5000}), kafka.connect()
+    refused = replace({"no.such": "1"}), replace({"segment.ms": None}), replace({}, topic="absent")
+    assert refused == (INVALID_CONFIG, INVALID_REQUEST, UNKNOWN_TOPIC)
+    assert replace({}, validate_only=True) == 0 and describe(cluster, name)["retention_hours"] == 1
+    for version, settings in enumerate([{"segment.ms": "6000"}, {"max.message.bytes": "5000"}, {}]):
+        assert replace(settings, version) == 0
+        stream = describe(cluster, name)
+        assert (stream["kafka"]["settings"], stream["retention_hours"]) == (settings, 168)
+
+
+@pytest.mark.main
+def test_more_partitions_are_refused_with_the_reason(kafka):
+    name, admin = kafka.create_topic(), AdminClient(kafka.librdkafka())
+    with pytest.raises(KafkaException, match="a topic's shards are fixed"):
+        admin.create_partitions([NewPartitions(name, 2)])[name].result()
 
 
 @pytest.mark.main

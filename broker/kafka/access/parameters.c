@@ -92,8 +92,8 @@ void change_write_parameters(const void *input, struct json *out)
         add_offsets(change, &arena, all);
     } else if (api == KAFKA_API_CREATE_TOPICS) {
         add_creation(change, &arena, all);
-    } else if (api == KAFKA_API_INCREMENTAL_ALTER_CONFIGS) {
-        add_alteration(change, &arena, all);
+    } else if (api == KAFKA_API_INCREMENTAL_ALTER_CONFIGS || api == KAFKA_API_ALTER_CONFIGS) {
+        add_alteration(change, &arena, all); /* the handler has made the latter incremental */
     }
     parameters_write_value(all, out);
 }

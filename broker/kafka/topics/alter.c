@@ -1,4 +1,4 @@
-/* IncrementalAlterConfigs. A topic's changes are made together or not at all. */
+/* IncrementalAlterConfigs and AlterConfigs. A topic's changes are made together or not at all. */
 #include "broker/kafka/topics/private.h"
 
 enum operation { OPERATION_SET, OPERATION_DELETE, OPERATION_APPEND, OPERATION_SUBTRACT };
@@ -119,18 +119,16 @@ static void prepare(struct kafka_request *r, struct change *change,
     }
 }
 
-void serve_alter_configs(struct kafka_request *r)
+static void alter(struct kafka_request *r, struct kafka_alter_resource_result *results)
 {
     const struct kafka_incremental_alter_configs_request *in = &r->in.incremental_alter_configs;
-    struct kafka_incremental_alter_configs_response *out = &r->out.incremental_alter_configs;
     enum { TIMEOUT_MS = 20 * 1000 }; /* the request has none; clients give up after 30 s */
-    (void)KAFKA_LIST(&r->arena, out->responses, alter_resource_result, in->resources.count);
     struct changes *all = changes_new(r, in->resources.count, TIMEOUT_MS);
     if (all == NULL) {
         return;
     }
     for (uint32_t i = 0; i < all->count; i++) {
-        struct kafka_alter_resource_result *result = &out->responses.at[i];
+        struct kafka_alter_resource_result *result = &results[i];
         result->resource_type = in->resources.at[i].resource_type;
         result->resource_name = in->resources.at[i].resource_name;
         all->at[i] = (struct change){.name = result->resource_name,
@@ -139,4 +137,66 @@ void serve_alter_configs(struct kafka_request *r)
         prepare(r, &all->at[i], &in->resources.at[i]);
     }
     changes_run(r, in->validate_only, kafka_respond);
+}
+
+void serve_incremental_alter_configs(struct kafka_request *r)
+{
+    struct kafka_incremental_alter_configs_response *out = &r->out.incremental_alter_configs;
+    (void)KAFKA_LIST(&r->arena, out->responses, alter_resource_result,
+                     r->in.incremental_alter_configs.resources.count);
+    alter(r, out->responses.at);
+}
+
+/* ---- AlterConfigs ---- */
+
+static bool is_named(const struct kafka_replace_resource *in, const char *name)
+{
+    bool is = false;
+    for (uint32_t i = 0; i < in->configs.count && !is; i++) {
+        is = strcmp(in->configs.at[i].name, name) == 0;
+    }
+    return is;
+}
+
+/* Sets what the request names, and deletes the topic's other settings. */
+static void make_incremental(struct kafka_request *r, const struct kafka_replace_resource *in,
+                             struct kafka_alter_resource *out)
+{
+    const struct route_stream *stream =
+        route_topic_by_name(r->kafka->broker->route, bytes_of_string(in->resource_name));
+    size_t others = stream == NULL ? 0 : kafka_setting_count;
+    out->resource_type = in->resource_type;
+    out->resource_name = in->resource_name;
+    if (!KAFKA_LIST(&r->arena, out->configs, altered_config, in->configs.count + others)) {
+        return;
+    }
+    out->configs.count = in->configs.count;
+    for (uint32_t i = 0; i < in->configs.count; i++) {
+        out->configs.at[i] = (struct kafka_altered_config){.name = in->configs.at[i].name,
+                                                           .config_operation = OPERATION_SET,
+                                                           .value = in->configs.at[i].value};
+    }
+    for (const struct kafka_setting *s = kafka_settings; s < kafka_settings + others; s++) {
+        char number[KAFKA_SETTING_NUMBER_BYTES];
+        if (kafka_setting_value(s, stream->attributes, stream->retention_hours, number) != NULL &&
+            !is_named(in, s->name)) {
+            out->configs.at[out->configs.count++] = (struct kafka_altered_config){
+                .name = s->name, .config_operation = OPERATION_DELETE};
+        }
+    }
+}
+
+/* The request is replaced by an incremental one, so the audit log also shows what it deletes. */
+void serve_alter_configs(struct kafka_request *r)
+{
+    const struct kafka_alter_configs_request in = r->in.alter_configs;
+    struct kafka_incremental_alter_configs_request same = {.validate_only = in.validate_only};
+    (void)KAFKA_LIST(&r->arena, same.resources, alter_resource, in.resources.count);
+    for (uint32_t i = 0; i < same.resources.count; i++) {
+        make_incremental(r, &in.resources.at[i], &same.resources.at[i]);
+    }
+    r->in.incremental_alter_configs = same;
+    (void)KAFKA_LIST(&r->arena, r->out.alter_configs.responses, alter_resource_result,
+                     same.resources.count);
+    alter(r, r->out.alter_configs.responses.at);
 }

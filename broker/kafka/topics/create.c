@@ -1,4 +1,5 @@
-/* CreateTopics, and the automatic creation of topics. Both make a stream as CreateStream does. */
+/* CreateTopics and the automatic creation of topics, which make a stream as CreateStream does, and
+ * the refusal of CreatePartitions. */
 #include "base/stream_name.h"
 #include "base/trace.h"
 #include "broker/kafka/topics/private.h"
@@ -231,4 +232,21 @@ enum kafka_error kafka_topics_auto_create(struct kafka_request *r, const char *n
     kafka_ask_controller(r, RPC_CREATE_STREAM, &call->base, NULL,
                          kafka_now_ms(r->kafka) + AUTOMATIC_MS, on_created, call->name);
     return KAFKA_LEADER_NOT_AVAILABLE;
+}
+
+/* It is advertised only so that users see the reason. Tools handle this code as they do a broker
+ * without the request. The answer is the same for every name, so it needs no permission. */
+void refuse_create_partitions(struct kafka_request *r)
+{
+    const struct kafka_create_partitions_request *in = &r->in.create_partitions;
+    struct kafka_create_partitions_response *out = &r->out.create_partitions;
+    (void)KAFKA_LIST(&r->arena, out->results, grown_topic_result, in->topics.count);
+    for (uint32_t i = 0; i < out->results.count; i++) {
+        out->results.at[i] = (struct kafka_grown_topic_result){
+            .name = in->topics.at[i].name,
+            .error_code = KAFKA_UNSUPPORTED_VERSION,
+            .error_message =
+                "Weir cannot add partitions, because a topic's shards are fixed. Raise their limits, or create another topic."};
+    }
+    kafka_respond(r);
 }

@@ -67,7 +67,9 @@ static inline char *borrowed(const char *text)
 void serve_create_topics(struct kafka_request *r);
 void serve_delete_topics(struct kafka_request *r);
 void serve_describe_configs(struct kafka_request *r);
+void serve_incremental_alter_configs(struct kafka_request *r);
 void serve_alter_configs(struct kafka_request *r);
+void refuse_create_partitions(struct kafka_request *r);
 
 /* describe.c: of a topic, in the request's arena, or static. */
 const char *setting_shown(struct kafka_request *r, const struct kafka_setting *setting,
