@@ -175,6 +175,15 @@ class Kafka(contextlib.ExitStack):
             settings |= {"sasl_mechanism": "SCRAM-SHA-512", "sasl_plain_username": self.key[0], "sasl_plain_password": self.key[1]}
         return settings | more
 
+    def java(self):
+        """Properties of Java's client, and so of Kafka Connect, Flink and Spark."""
+        settings = {"bootstrap.servers": self.bootstrap, "security.protocol": self.protocol}
+        settings |= {"ssl.truststore.type": "PEM", "ssl.truststore.location": self.ca} if self.ca else {}
+        if self.key:
+            login = f'org.apache.kafka.common.security.scram.ScramLoginModule required username="{self.key[0]}" password="{self.key[1]}";'
+            settings |= {"sasl.mechanism": "SCRAM-SHA-512", "sasl.jaas.config": login}
+        return settings
+
     def environment(self):
         """For programs that take these settings from variables."""
         named = {"BOOTSTRAP": self.bootstrap, "CA": self.ca, **dict(zip(("USER", "PASSWORD"), self.key or ()))}

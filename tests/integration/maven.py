@@ -20,7 +20,7 @@ LIBRARIES = {
     "1.15.3": ("one.xml", "-Dgroup=com.amazonaws", "-Dartifact=amazon-kinesis-client", "-Dwanted=1.15.3"),
     "daemon": ("one.xml", "-Dgroup=software.amazon.kinesis", "-Dartifact=amazon-kinesis-client-multilang", "-Dwanted=3.1.3"),
     "local": ("one.xml", "-Dgroup=com.amazonaws", "-Dartifact=DynamoDBLocal", "-Dwanted=2.6.1"),
-    "kafka": ("one.xml", "-Dgroup=org.apache.kafka", "-Dartifact=kafka-clients", "-Dwanted=4.4.0"),
+    "kafka": ("kafka.xml",),
     "flink": ("flink.xml",),
     "flink-sql": ("flink-sql.xml",),
     "spark": ("spark.xml",),

@@ -104,8 +104,9 @@ class Topic:
         self.kafka.kcat("-P", "-t", self.name, "-K", " ", "-z", "lz4", stdin=lines(self.next_records()))
 
     def write_by_program(self, program, codecs=CODECS):
-        text = lines((codec, *(word for record in self.next_records() for word in record)) for codec in codecs)
-        kafka_programs.run(self.kafka, program, "write", self.name, stdin=text)
+        with kafka_programs.Session(self.kafka, program()) as session:
+            for codec in codecs:
+                session.do("write", self.name, codec, *(word for record in self.next_records() for word in record))
 
     def write_by_put_records(self):
         records = [{"PartitionKey": key, "Data": value} for key, value in self.next_records()]

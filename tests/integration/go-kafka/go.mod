@@ -2,7 +2,10 @@ module weir/kafka
 
 go 1.26.0
 
-require github.com/twmb/franz-go v1.22.5
+require (
+	github.com/twmb/franz-go v1.22.5
+	github.com/twmb/franz-go/pkg/kadm v1.20.1
+)
 
 require (
 	github.com/klauspost/compress v1.20.5 // indirect
