@@ -14,6 +14,9 @@ enum {
     DISK_WAIT_ALONE_MS = 1000,
     RETRY_MS = 20,
     FAILED_WAIT_MS = 100, /* clients repeat a Fetch that has failed without a pause */
+    /* Only a read shows whether a batch fits. Example: 300 partitions have batches of 900 KiB, and nine
+     * of them leave 92 KiB of 8 MiB. Without this limit each Fetch would read the other 291 too. */
+    UNUSED_READS_MAX = 4,
 };
 
 static uint64_t now_ms_of(const struct api_fetch *f)
@@ -164,6 +167,7 @@ static void on_result(struct fetch_item *item, const struct fetch_result *result
     if (item->records.size == 0) {
         buf_release(&item->records);
     }
+    f->unused_reads += status == STATUS_BUSY && item->records.size == before;
     item->ordinal = copy.ordinal;
     item->data_bytes += copy.data_bytes;
     item->count += copy.count;
@@ -238,7 +242,8 @@ static void start_item(struct fetch_item *item, const struct survey *before)
     if (limit < limit_of(item, 0) || is_throttled(item, p.shard)) {
         return;
     }
-    if (limit <= item->records.size && !(item->may_exceed && item->records.size == 0)) {
+    bool is_full = limit <= item->records.size || f->unused_reads >= UNUSED_READS_MAX;
+    if (is_full && !(item->may_exceed && item->records.size == 0)) {
         fill(item);
         return;
     }

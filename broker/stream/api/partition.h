@@ -73,6 +73,7 @@ struct api_fetch {
     struct net_turn turn;
     struct net_timer timer;
     uint64_t until_ms;
+    uint32_t unused_reads; /* of which nothing has fitted */
     bool has_waited;
 };
 

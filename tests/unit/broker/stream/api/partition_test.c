@@ -236,6 +236,37 @@ TEST(a_read_from_the_archive_outlives_its_fetch)
     close_bench();
 }
 
+/* Only the last is in the archive, where a read would show. */
+TEST(a_fetch_that_is_nearly_full_does_not_read_all_further_partitions)
+{
+    enum { COUNT = 50 };
+    struct fetch f;
+    struct fetch_item items[COUNT];
+    open_bench(true);
+    start(&f, 5, 6);
+    wait_for_disk(&f);
+    const uint32_t room = (uint32_t)f.item[0].records.size + 10;
+    expect(&f, 0, STATUS_OK, 1);
+    for (int i = 0; i < COUNT; i++) {
+        items[i] = (struct fetch_item){.shard = SHARD_ID,
+                                       .ordinal = i < COUNT - 1 ? 5 : 1,
+                                       .epoch = PARTITION_ANY_EPOCH,
+                                       .max_bytes = 1000};
+    }
+    f = (struct fetch){.fetch = {.items = items,
+                                 .count = COUNT,
+                                 .min_bytes = 1,
+                                 .max_bytes = room,
+                                 .found_bytes = &f.found_bytes,
+                                 .done = on_done}};
+    api_fetch_start(b.api, &f.fetch);
+    wait_for_disk(&f);
+    assert_int_equal(fake_worker_count(), 0);
+    assert_true(f.is_done && items[0].count == 1 && f.fetch.bytes == items[0].records.size);
+    buf_release(&items[0].records);
+    close_bench();
+}
+
 TEST(a_result_that_nobody_takes_is_dropped)
 {
     open_bench(true);
