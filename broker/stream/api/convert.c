@@ -8,6 +8,7 @@
 #include "broker/stream/api/reply.h"
 
 enum { AT_PAYLOAD_BYTES = 12, AT_FORMAT = 46 }; /* in a batch's header */
+enum { PART_BYTES_MIN = 1024 * 1024 };
 
 struct conversion {
     struct api *api;
@@ -71,12 +72,15 @@ NODISCARD static enum status flush(struct conversion *c, const struct batch_head
 }
 
 /* Each read of a part decompresses the whole batch. So libweir, which takes a first batch of any size,
- * gets all of it that a frame can carry. A gateway would pay for what it cannot send on. */
+ * gets all of it that a frame can carry, and a queue, which may ask for 8 KiB, gets a large part.
+ * A gateway, which counts records, would pay for what it cannot send on. */
 static bool has_room(const struct conversion *c, const struct record *record)
 {
     const struct api *api = c->api;
-    const size_t most =
-        c->wish->max_plain_bytes != 0 ? c->wish->max_plain_bytes : BATCH_PAYLOAD_MAX;
+    const size_t asked = c->wish->max_plain_bytes;
+    const size_t most = asked == 0                  ? BATCH_PAYLOAD_MAX
+                        : c->wish->max_records == 0 ? max_u64(asked, PART_BYTES_MIN)
+                                                    : asked;
     const size_t size = api->converted.size + api->converting.buf.size;
     return size == 0 || (c->records_left > 0 && size + batch_record_bytes(record) <= most);
 }

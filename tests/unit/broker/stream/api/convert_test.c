@@ -132,15 +132,26 @@ TEST_IN(set_up, tear_down, limits_hold_but_there_is_always_a_record)
     store_kafka(100);
     assert_int_equal(read_end((struct wish){.offset = FIRST, .max_sent_bytes = 1}), FIRST + 100);
     assert_int_equal(read_end((struct wish){.offset = FIRST, .max_sent_bytes = 3000}), FIRST + 101);
-    assert_int_equal(
-        read_end((struct wish){.offset = FIRST + 5, .max_sent_bytes = 1, .max_plain_bytes = 1}),
-        FIRST + 6);
+    const struct wish of_gateway = {
+        .offset = FIRST + 5, .max_sent_bytes = 1, .max_plain_bytes = 1, .max_records = 50};
+    assert_int_equal(read_end(of_gateway), FIRST + 6);
     for (uint32_t most = 1; most < 200; most++) {
         assert_int_equal(read_end((struct wish){
                              .offset = FIRST + 1, .max_sent_bytes = MIB, .max_records = most}),
                          FIRST + 1 + most);
     }
     assert_true(rig.shard.kafka_saved_permille > 0);
+}
+
+TEST_IN(set_up, tear_down, a_queue_with_small_reads_opens_a_large_batch_only_a_few_times)
+{
+    store_kafka(100000); /* 2.3 MB, once converted */
+    struct wish wish = {.offset = FIRST, .max_sent_bytes = 8192, .max_plain_bytes = 8192};
+    uint32_t reads = 0;
+    for (; wish.offset < rig.shard.commit; reads++) {
+        wish.offset = read_end(wish);
+    }
+    assert_in_range(reads, 2, 3);
 }
 
 TEST_IN(set_up, tear_down, a_batch_that_outgrows_a_frame_takes_two_reads)
