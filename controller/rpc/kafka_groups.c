@@ -269,6 +269,10 @@ void handle_kafka_group_control(struct controller *c, struct session_call *call,
     struct bytes name = bytes_of_string(in->group);
     if (name.size >= KAFKA_GROUP_NAME_BYTES || !utf8_is_valid(name)) {
         kafka_groups_reply_error(call, GROUP_ERROR(INVALID_GROUP_ID));
+    } else if (kafka_action_only_reads(in->action) &&
+               kafka_partitions_in(in->topics, in->n_topics) > KAFKA_COMMIT_PARTITIONS_MAX) {
+        /* Each is a query on the loop that also runs elections. */
+        kafka_groups_reply_error(call, GROUP_ERROR(INVALID_REQUEST));
     } else if (in->action == GROUP_ACTION(SET_OFFSETS) ||
                in->action == GROUP_ACTION(REMOVE_OFFSETS)) {
         kafka_commits_take(c, call, in);

@@ -18,7 +18,7 @@ pytestmark = pytest.mark.cluster(kafka=True, settings=["loops=2"], controller_se
 
 UNKNOWN_TOPIC, TOO_LARGE, METADATA_TOO_LARGE, NOT_COORDINATOR, ILLEGAL_GENERATION, INCONSISTENT, INVALID_GROUP = 3, 10, 12, 16, 22, 23, 24
 UNKNOWN_MEMBER, INVALID_SESSION, REBALANCING, COMMIT_TOO_LARGE, TOPIC_DENIED, GROUP_DENIED, POLICY_VIOLATION = 25, 26, 27, 28, 29, 30, 44
-NO_TRANSACTIONS, NON_EMPTY, NOT_FOUND, ID_REQUIRED, GROUP_FULL, FENCED = 53, 68, 69, 79, 81, 82
+INVALID_REQUEST, NO_TRANSACTIONS, NON_EMPTY, NOT_FOUND, ID_REQUIRED, GROUP_FULL, FENCED = 42, 53, 68, 69, 79, 81, 82
 OLDEST = {"OffsetCommit": 2, "OffsetFetch": 1}
 
 
@@ -174,6 +174,7 @@ def test_commits_keep_their_order_and_fail_by_partition(kafka, topic):
     assert (tool.commit(topic, 7, metadata="x" * 4097), tool.commit("missing", 7)) == (METADATA_TOO_LARGE, UNKNOWN_TOPIC)
     assert tool.all_offsets() == {(topic, 0): 1, (topic, 1): 9} and tool.committed("missing") == -1
     assert set(tool.begin_commit(topic, dict.fromkeys(range(300), 0), "x" * 4096)()) == {COMMIT_TOO_LARGE}
+    assert tool.send("OffsetFetch", topics=[{"name": topic, "partition_indexes": [0] * 20001}])().error_code == INVALID_REQUEST
     assert Member(kafka, "x" * 256).commit(topic, 1) == Member(kafka, "").begin_join()().error_code == INVALID_GROUP
 
 
