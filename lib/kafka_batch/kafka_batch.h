@@ -122,6 +122,7 @@ struct kafka_key_text {
  *
  *     UTF-8 of 1 to 256 characters    that partition key
  *     null or empty                   record_no_key
+ *     longer JSON of Kafka Connect    its payload without the schema, if that is short enough
  *     other keys up to 186 bytes      "base64:/w=="
  *     longer ones                     "sha256:" and 64 hexadecimal digits */
 struct record kafka_record_convert(const struct kafka_record *record, struct kafka_key_text *text);

@@ -12,6 +12,22 @@ static bool is_partition_key(struct bytes key)
            (key.size <= PARTITION_KEY_MAX || utf8_length(key) <= PARTITION_KEY_MAX);
 }
 
+/* {"id":7} of {"schema":{...},"payload":{"id":7}}, as Kafka Connect writes a key. Otherwise empty. */
+static struct bytes connect_payload(struct bytes key)
+{
+    static const char start[] = "{\"schema\":{", middle[] = "},\"payload\":{";
+    if (key.size < sizeof(start) || memcmp(key.data, start, strlen(start)) != 0 ||
+        key.data[key.size - 1] != '}') {
+        return (struct bytes){0};
+    }
+    const uint8_t *found = memmem(key.data, key.size, middle, strlen(middle));
+    if (found == NULL) {
+        return (struct bytes){0};
+    }
+    const uint8_t *payload = found + strlen(middle) - 1;
+    return bytes_of(payload, (size_t)(key.data + key.size - 1 - payload));
+}
+
 static struct bytes key_of(struct bytes key, struct kafka_key_text *text)
 {
     if (key.size == 0) {
@@ -19,6 +35,11 @@ static struct bytes key_of(struct bytes key, struct kafka_key_text *text)
     }
     if (is_partition_key(key)) {
         return key;
+    }
+    /* A tombstone names its row only by the key, so a hash of it would delete nothing. */
+    const struct bytes payload = connect_payload(key);
+    if (payload.size > 0 && is_partition_key(payload)) {
+        return payload;
     }
     const size_t size = PREFIX_BYTES + base64_encoded_size(key.size);
     if (size <= PARTITION_KEY_MAX) {

@@ -1,5 +1,6 @@
 #include <lz4frame.h>
 #include <snappy-c.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <zstd.h>
 
@@ -314,4 +315,12 @@ TEST(every_key_becomes_a_partition_key)
     memset(key, 'a', sizeof(key));
     assert_key(bytes_of(key, 256), "aaa", 256);
     assert_key(bytes_of(key, 1000), "sha256:41edece42d63e8d9", 71);
+
+    char json[700];
+#define CONNECT_KEY(...) bytes_of(json, (size_t)snprintf(json, sizeof(json), __VA_ARGS__))
+    assert_key(CONNECT_KEY("{\"schema\":{},\"payload\":{\"id\":7}}"), "{\"schema\"", 32);
+    assert_key(CONNECT_KEY("{\"schema\":{%300s},\"payload\":{\"id\":7}}", ""), "{\"id\":7}", 8);
+    assert_key(CONNECT_KEY("{\"schema\":{},\"payload\":{\"id\":%300d}}", 7), "sha256:", 71);
+    assert_key(CONNECT_KEY("{\"schema\":{%300s},\"payload\":{", ""), "sha256:", 71);
+    assert_key(CONNECT_KEY("{\"schema\":{%300s}}", ""), "sha256:", 71);
 }
