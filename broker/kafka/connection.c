@@ -34,15 +34,27 @@ static uint64_t now_of(const struct client *c)
 
 /* ---- ending ---- */
 
-static void log_disconnect(struct client *c, const char *why)
+static bool may_log(struct client *c)
 {
     struct kafka_server *s = c->server;
-    s->stats.disconnected++;
     if (now_of(c) - s->log_period_ms >= LOG_PERIOD_MS) {
         s->log_period_ms = now_of(c);
         s->log_lines = 0;
     }
-    if (s->log_lines++ < LOG_LINES) {
+    return s->log_lines++ < LOG_LINES;
+}
+
+void kafka_log_refusal(struct kafka_connection *connection, const char *why)
+{
+    if (may_log(client_of(connection))) {
+        trace(TRACE_WARNING, "kafka", "refusing a request from %s: %s", connection->source, why);
+    }
+}
+
+static void log_disconnect(struct client *c, const char *why)
+{
+    c->server->stats.disconnected++;
+    if (may_log(c)) {
         trace(TRACE_WARNING, "kafka", "closing a connection from %s: %s", c->public.source, why);
     }
 }

@@ -145,6 +145,8 @@ void kafka_pause(struct kafka_connection *c, uint64_t ms);
  * is logged, at a limited rate. Harmless again. */
 void kafka_disconnect(struct kafka_connection *c, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+/* Logs a reason that clients do not show their users, at the same limited rate. */
+void kafka_log_refusal(struct kafka_connection *c, const char *why);
 
 /* Where clients of this connection's listener reach a broker, whose node ID is its `id`.
  * False: it is not alive, or has no such listener. */

@@ -22,7 +22,7 @@ struct kafka_server {
     size_t charged;          /* bytes, of all requests */
 
     struct turned_away turned_away;
-    uint64_t log_period_ms; /* when the current period of logged disconnects began */
+    uint64_t log_period_ms; /* when the current period of logged reasons began */
     uint32_t log_lines;     /* in it */
     struct {
         uint64_t connections, accepted, turned_away, disconnected, received_bytes, sent_bytes;

@@ -54,6 +54,7 @@ static void serve_find_coordinator(struct kafka_request *r)
         error = KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
         out->error_message = "Weir has no transactions: remove transactional.id. An idempotent "
                              "producer stores each record once.";
+        kafka_log_refusal(r->connection, out->error_message); /* Java's client drops the message */
     } else if (in->key_type != KEY_GROUP) {
         error = KAFKA_INVALID_REQUEST;
         out->error_message = "Weir coordinates only groups of the classic protocol.";
