@@ -23,7 +23,9 @@ LIBRARIES = {
     "kafka": ("kafka.xml",),
     "flink": ("flink.xml",),
     "flink-sql": ("flink-sql.xml",),
+    "flink-kafka": ("flink-kafka.xml",),
     "spark": ("spark.xml",),
+    "spark-kafka": ("spark-kafka.xml",),
     "files": ("files.xml",),
     "iceberg": ("iceberg.xml",),
     "nessie": ("nessie.xml",),
@@ -31,6 +33,8 @@ LIBRARIES = {
 }
 THRIFTY = "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"  # these programs end before optimising them pays
 OPENED = [f"--add-opens=java.base/java.{package}=ALL-UNNAMED" for package in ("util", "lang", "time")]  # as Flink's scripts start it
+SPARK_OPENED = [f"--add-opens=java.base/{package}=ALL-UNNAMED"  # as spark-submit starts it
+                for package in ("java.lang", "java.lang.invoke", "java.net", "java.nio", "java.util", "sun.nio.ch", "sun.util.calendar")]
 SECONDS = 400  # for each thing that is waited for, on a busy machine
 
 

@@ -8,13 +8,11 @@ import re
 import urllib.parse
 
 from cluster import TREE, Cluster, alone, arguments_of, expect, run_all
-from maven import SOURCE, Program, prepare
+from maven import SOURCE, SPARK_OPENED, Program, prepare
 from tools import run_main
 
 COUNT = 500
 PAGE = pathlib.Path(TREE, "docs/using/spark.md").read_text(encoding="utf-8")
-OPENED = [f"--add-opens=java.base/{package}=ALL-UNNAMED"  # as spark-submit starts it
-          for package in ("java.lang", "java.lang.invoke", "java.net", "java.nio", "java.util", "sun.nio.ch", "sun.util.calendar")]
 
 
 def blocks(language):
@@ -30,7 +28,7 @@ def run_job(cluster, mode, expected):
     regions = pathlib.Path(cluster.dir, "regions.xml")
     address = urllib.parse.urlsplit(cluster.env["AWS_ENDPOINT_URL"]).netloc
     regions.write_text(blocks("xml")[0].replace("weir.example:7443", address), encoding="utf-8")
-    settings = [*OPENED, "-Dcom.amazonaws.sdk.disableEc2Metadata=true", f"-Dcom.amazonaws.regions.RegionUtils.fileOverride={regions}"]
+    settings = [*SPARK_OPENED, "-Dcom.amazonaws.sdk.disableEc2Metadata=true", f"-Dcom.amazonaws.regions.RegionUtils.fileOverride={regions}"]
     job = Program(cluster, "spark", "Spark", mode, os.path.join(cluster.dir, "checkpoints"), settings=settings,
                   env={"SPARK_LOCAL_IP": "127.0.0.1"})
 
