@@ -189,7 +189,7 @@ def test_a_role_logs_in_as_at_msk(cluster, kafka, admin, client, mechanism):
     options = [f"-Dkafka.{name}={value}" for name, value in (MSK_LOGINS[mechanism] | {"sasl.mechanism": mechanism}).items()]
     command = kafka_programs.java(*options) if client == "java" else kafka_programs.franz_go()
     with Session(kafka, command, env) as session:
-        session.do("create", topic, 1, "retention.ms", -1)
+        session.wait("the role's policy is known", lambda: session.ask("create", topic, 1, "retention.ms", -1)[-1].startswith("ok"))
         session.do("write", kafka.wait_for_topic(topic), "none", "k", "v")
         session.do("join", "a", topic, unique("group"))
         assert session.wait("the record", lambda: session.of("a", "got")) == [["0", "0", "k", "v", "codec=none"]]
