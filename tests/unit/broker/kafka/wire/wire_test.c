@@ -35,7 +35,7 @@ static void walk_text(const struct walk *w, enum field_kind kind, void *at, stru
     }
     const char *found = *(const char **)at;
     assert_int_equal(found == NULL, string == NULL);
-    if (string != NULL) {
+    if (found != NULL) {
         assert_true(
             bytes_equal(kind == FIELD_STRING ? bytes_of_string(found) : *(struct bytes *)at, text));
     }
