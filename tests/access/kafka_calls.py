@@ -52,7 +52,7 @@ def topics():
                       given="weirctl stream retention {kafka_topic} 48h")
     yield request("AlterConfigs", "kinesis_UpdateMaxRecordSize kafka_topic; kinesis_DecreaseStreamRetentionPeriod kafka_topic",
                   {"resources": [resource | {"configs": [{"name": "max.message.bytes", "value": "5000"}]}]},
-                  given="weirctl stream retention {kafka_topic} 200h")
+                  given="weirctl stream kafka {kafka_topic} on --set retention.ms=720000000")
 
 
 def groups():

@@ -259,6 +259,15 @@ def test_the_older_request_replaces_all_settings(cluster, kafka):
         assert (stream["kafka"]["settings"], stream["retention_hours"]) == (settings, 168)
 
 
+def test_the_older_request_keeps_a_retention_that_was_set_as_the_stream_s(cluster, kafka):
+    name = unique("stream")
+    for command in f"create {name}", f"retention {name} 30d", f"kafka {name} on":
+        ctl(cluster, f"stream {command}")
+    resource = {"resource_type": TOPIC, "resource_name": kafka.wait_for_topic(name), "configs": [{"name": "segment.ms", "value": "5000"}]}
+    assert kafka.connect().call("AlterConfigs", resources=[resource]).responses[0].error_code == 0
+    assert describe(cluster, name)["retention_hours"] == 30 * 24
+
+
 @pytest.mark.main
 def test_more_partitions_are_refused_with_the_reason(kafka):
     name, admin = kafka.create_topic(), AdminClient(kafka.librdkafka())

@@ -158,7 +158,8 @@ static bool is_named(const struct kafka_replace_resource *in, const char *name)
     return is;
 }
 
-/* Sets what the request names, and deletes the topic's other settings. */
+/* Sets what the request names, and deletes the topic's other settings. A retention that was set
+ * through the stream stays: a change of segment.ms must not cut a year to Kafka's seven days. */
 static void make_incremental(struct kafka_request *r, const struct kafka_replace_resource *in,
                              struct kafka_alter_resource *out)
 {
@@ -178,8 +179,10 @@ static void make_incremental(struct kafka_request *r, const struct kafka_replace
     }
     for (const struct kafka_setting *s = kafka_settings; s < kafka_settings + others; s++) {
         char number[KAFKA_SETTING_NUMBER_BYTES];
-        if (kafka_setting_value(s, stream->attributes, stream->retention_hours, number) != NULL &&
-            !is_named(in, s->name)) {
+        const char *value =
+            kafka_setting_value(s, stream->attributes, stream->retention_hours, number);
+        bool is_of_stream = value == number;
+        if (value != NULL && !is_of_stream && !is_named(in, s->name)) {
             out->configs.at[out->configs.count++] = (struct kafka_altered_config){
                 .name = s->name, .config_operation = OPERATION_DELETE};
         }
