@@ -232,7 +232,13 @@ enum status kafka_admit(struct kafka_connection *connection, const char *princip
     }
     connection->is_admitted = true;
     c->admitted_until_ms = until_ms;
+    c->is_bare = false;
     return STATUS_OK;
+}
+
+void kafka_expect_bare_sasl(struct kafka_connection *connection)
+{
+    client_of(connection)->is_bare = true;
 }
 
 /* ---- frames ---- */
@@ -249,7 +255,7 @@ static void begin_frame(struct client *c, const uint8_t head[HEAD_BYTES])
     struct kafka_connection *connection = &c->public;
     uint32_t size = __builtin_bswap32(get_u32(head));
     int16_t key = (int16_t)__builtin_bswap16(get_u16(head + KAFKA_SIZE_BYTES));
-    enum kafka_api api = kafka_api_of_key(key);
+    enum kafka_api api = c->is_bare ? KAFKA_API_SASL_AUTHENTICATE : kafka_api_of_key(key);
     uint32_t most = is_for_strangers(api)      ? STRANGER_FRAME_MAX
                     : api == KAFKA_API_PRODUCE ? PRODUCE_FRAME_MAX
                                                : FRAME_MAX;

@@ -139,6 +139,9 @@ void kafka_ask_controller(struct kafka_request *r, enum rpc_method method,
  * BUSY: the principal has too many connections. NO_MEMORY. */
 NODISCARD enum status kafka_admit(struct kafka_connection *c, const char *principal,
                                   uint64_t until_ms);
+/* Until kafka_admit(), each frame is a message of SASL without a header, as after SaslHandshake 0.
+ * It is served as a SaslAuthenticate with `is_bare`. */
+void kafka_expect_bare_sasl(struct kafka_connection *c);
 /* No further request is read for so long, as after a response with throttle_time_ms. */
 void kafka_pause(struct kafka_connection *c, uint64_t ms);
 /* Reads no further request, and closes the connection after the responses that are due. The reason

@@ -44,6 +44,7 @@ struct client {
         CLIENT_FINISHED, /* sends nothing either */
     } phase;
     enum kafka_api next;
+    bool is_bare;   /* from kafka_expect_bare_sasl() to kafka_admit() */
     uint32_t holds; /* one of the stream, and one of each request */
 
     struct exchange *arriving; /* its frame is incomplete */

@@ -82,6 +82,19 @@ static bool parts_may_serve(const struct kafka_server *s, struct kafka_request *
     return true;
 }
 
+static enum status decode_exchange(struct exchange *x, struct error *error)
+{
+    struct kafka_request *r = &x->public;
+    const struct bytes frame = bytes_of(x->frame, x->size);
+    if (!client_of(r->connection)->is_bare) {
+        return kafka_decode(frame, &r->arena, &r->header, &r->in, error);
+    }
+    r->header =
+        (struct kafka_header){.api = KAFKA_API_SASL_AUTHENTICATE, .client_id = "", .is_bare = true};
+    r->in.sasl_authenticate.auth_bytes = frame;
+    return STATUS_OK;
+}
+
 void kafka_exchange_serve(struct exchange *x)
 {
     struct kafka_request *r = &x->public;
@@ -89,8 +102,7 @@ void kafka_exchange_serve(struct exchange *x)
     struct error error;
     r->came_ms = kafka_now_ms(r->kafka);
     x->came_us = net_clock_us();
-    enum status status =
-        kafka_decode(bytes_of(x->frame, x->size), &r->arena, &r->header, &r->in, &error);
+    enum status status = decode_exchange(x, &error);
     /* A newer client learns our versions from a response of version 0. */
     bool is_newer = status == STATUS_UNSUPPORTED && r->header.api == KAFKA_API_API_VERSIONS;
     if (status != STATUS_OK && !is_newer) {

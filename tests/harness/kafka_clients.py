@@ -52,6 +52,20 @@ def records_in(data):
     return found
 
 
+def scram_hello(key):
+    return f"n,,n={key[0]},r={secrets.token_hex(12)}".encode()
+
+
+def scram_proof(key, hello, challenge):
+    """The client's final message of SCRAM-SHA-512."""
+    nonce, salt, rounds = (attribute[2:] for attribute in challenge.split(b",")[:3])
+    client_key = hmac.digest(hashlib.pbkdf2_hmac("sha512", key[1].encode(), base64.b64decode(salt), int(rounds)), b"Client Key", "sha512")
+    answer = b"c=biws,r=" + nonce
+    mask = hmac.digest(hashlib.sha512(client_key).digest(), b",".join((hello.removeprefix(b"n,,"), challenge, answer)), "sha512")
+    proof = (int.from_bytes(client_key, "big") ^ int.from_bytes(mask, "big")).to_bytes(len(mask), "big")
+    return answer + b",p=" + base64.b64encode(proof)
+
+
 class Connection:
     """connection.call("Metadata", topics=None). Nothing is retried. The default version is the highest that the broker has."""
 
@@ -113,17 +127,11 @@ class Connection:
     def log_in(self, key):
         """By SCRAM-SHA-512. Returns the last response, which has error_code and error_message."""
         expect(self.call("SaslHandshake", mechanism="SCRAM-SHA-512").error_code == 0, "SCRAM-SHA-512 is refused")
-        hello = f"n={key[0]},r={secrets.token_hex(12)}"
-        challenge = self.call("SaslAuthenticate", auth_bytes=b"n,," + hello.encode())
+        hello = scram_hello(key)
+        challenge = self.call("SaslAuthenticate", auth_bytes=hello)
         if challenge.error_code != 0:
             return challenge
-        text = bytes(challenge.auth_bytes).decode()
-        nonce, salt, rounds = (attribute[2:] for attribute in text.split(",")[:3])
-        client_key = hmac.digest(hashlib.pbkdf2_hmac("sha512", key[1].encode(), base64.b64decode(salt), int(rounds)), b"Client Key", "sha512")
-        answer = f"c=biws,r={nonce}"
-        mask = hmac.digest(hashlib.sha512(client_key).digest(), ",".join((hello, text, answer)).encode(), "sha512")
-        proof = (int.from_bytes(client_key, "big") ^ int.from_bytes(mask, "big")).to_bytes(len(mask), "big")
-        return self.call("SaslAuthenticate", auth_bytes=f"{answer},p={base64.b64encode(proof).decode()}".encode())
+        return self.call("SaslAuthenticate", auth_bytes=scram_proof(key, hello, bytes(challenge.auth_bytes)))
 
     def topic(self, name, version=None):
         """Its entry in Metadata."""

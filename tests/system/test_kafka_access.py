@@ -14,11 +14,11 @@ from kafka import KafkaAdminClient
 
 from harness import ACCOUNT, patient, policy, unique, wait_for
 from harness.clients import assume_role, create_role
-from harness.kafka_clients import Kafka, dev_kafka, record_batch, records_in
+from harness.kafka_clients import Kafka, dev_kafka, record_batch, records_in, scram_hello, scram_proof
 
 pytestmark = pytest.mark.cluster(kafka=True, cleartext=True, settings=["loops=2"])
 
-UNKNOWN_TOPIC, NOT_LEADER, TOPIC_DENIED, GROUP_DENIED, NO_SUCH_MECHANISM, ILLEGAL_STATE, OLD_VERSION, LOGIN_FAILED = 3, 6, 29, 30, 33, 34, 35, 58
+UNKNOWN_TOPIC, NOT_LEADER, TOPIC_DENIED, GROUP_DENIED, NO_SUCH_MECHANISM, ILLEGAL_STATE, LOGIN_FAILED = 3, 6, 29, 30, 33, 34, 58
 KINESIS = policy("kinesis:*")
 
 
@@ -117,9 +117,10 @@ def test_an_unknown_user_looks_like_a_wrong_password(kafka, admin, cluster):
 
 def test_only_the_right_steps_lead_in(kafka):
     assert not is_served(kafka.connect(log_in=False))
-    for version, mechanism, error in (1, "PLAIN", NO_SUCH_MECHANISM), (1, "SCRAM-SHA-256", NO_SUCH_MECHANISM), (0, "SCRAM-SHA-512", OLD_VERSION):
+    for version, mechanism in (1, "PLAIN"), (1, "SCRAM-SHA-256"), (0, "PLAIN"):
         response = (connection := kafka.connect(log_in=False)).call("SaslHandshake", version, mechanism=mechanism)
-        assert (response.error_code, list(response.mechanisms)) == (error, ["SCRAM-SHA-512", "OAUTHBEARER", "AWS_MSK_IAM"]) and connection.is_closed()
+        assert (response.error_code, list(response.mechanisms)) == (NO_SUCH_MECHANISM, ["SCRAM-SHA-512", "OAUTHBEARER", "AWS_MSK_IAM"])
+        assert connection.is_closed()
     assert (connection := kafka.connect(log_in=False)).call("SaslAuthenticate", auth_bytes=b"n,,n=a,r=b").error_code == ILLEGAL_STATE
     assert connection.is_closed()
     for mechanism in "SCRAM-SHA-512", "OAUTHBEARER", "AWS_MSK_IAM":
@@ -131,6 +132,33 @@ def test_only_the_right_steps_lead_in(kafka):
     done = kafka.connect()
     assert done.call("SaslHandshake", mechanism="SCRAM-SHA-512").error_code == done.call("SaslAuthenticate", auth_bytes=b"").error_code == ILLEGAL_STATE
     assert is_served(done)
+
+
+def test_the_older_handshake_is_followed_by_bare_messages(kafka, admin):
+    """As kafka-python 2.0 logs in."""
+    def begin(mechanism, message):
+        connection = kafka.connect(leader, log_in=False)
+        assert connection.call("SaslHandshake", 0, mechanism=mechanism).error_code == 0
+        connection.send_frame(message)
+        return connection
+
+    def by_scram(key):
+        connection = begin("SCRAM-SHA-512", hello := scram_hello(key))
+        connection.send_frame(scram_proof(key, hello, connection.receive_frame()))
+        return connection
+
+    def by_token(key):
+        return begin("OAUTHBEARER", f"n,,\1auth=Bearer {make_token(key)[0]}\1\1".encode())
+
+    topic, other = kafka.create_topic(), kafka.create_topic()
+    leader, key = kafka.leader_id(topic), admin.user(policy("kinesis:PutRecords", stream_arn(topic))).key
+    for log_in, reply in (by_scram, b"v="), (by_token, b""):
+        connection = log_in(key)
+        assert connection.receive_frame()[:2] == reply
+        assert (produce(connection, topic), produce(connection, other)) == (0, TOPIC_DENIED)
+        assert log_in((key[0], "wrong")).is_closed()
+    (halfway := begin("SCRAM-SHA-512", scram_hello(key))).receive_frame()
+    assert not is_served(halfway)
 
 
 def test_the_plaintext_port_needs_a_login_and_is_not_secure(kafka, admin):

@@ -64,8 +64,8 @@ static enum kafka_error begin_login(struct kafka_request *r)
     if (strcmp(mechanism, OAUTHBEARER) != 0 && !is_msk && (!is_scram || is_renewal)) {
         return KAFKA_UNSUPPORTED_SASL_MECHANISM;
     }
-    if (r->header.version == 0) { /* its messages would follow without Kafka's headers */
-        return KAFKA_UNSUPPORTED_VERSION;
+    if (r->header.version == 0) {
+        kafka_expect_bare_sasl(r->connection);
     }
     caller->phase = is_scram ? LOGIN_SCRAM_FIRST : is_msk ? LOGIN_MSK : LOGIN_TOKEN;
     return KAFKA_NONE;
@@ -79,10 +79,7 @@ void login_handshake(struct kafka_request *r)
     out->error_code = (int16_t)error;
     out->mechanisms.at = mechanisms;
     out->mechanisms.count = sizeof(mechanisms) / sizeof(*mechanisms);
-    if (error == KAFKA_UNSUPPORTED_VERSION) {
-        kafka_disconnect(r->connection,
-                         "the client sent SaslHandshake in version 0, and must use 1");
-    } else if (error == KAFKA_UNSUPPORTED_SASL_MECHANISM) {
+    if (error == KAFKA_UNSUPPORTED_SASL_MECHANISM) {
         kafka_disconnect(r->connection, "the client asked for another SASL mechanism than " SCRAM
                                         ", " OAUTHBEARER " or " MSK);
     } else if (error != KAFKA_NONE && caller_of(r->connection)->phase != LOGIN_DONE) {
@@ -194,10 +191,11 @@ static void give_up(struct kafka_request *r, const char *why)
     kafka_respond_nothing(r);
 }
 
+/* A bare response has no room for an error, and an empty one would mean success. */
 static void respond_and_close(struct kafka_request *r)
 {
     kafka_disconnect(r->connection, "%s", r->out.sasl_authenticate.error_message);
-    kafka_respond(r);
+    (r->header.is_bare ? kafka_respond_nothing : kafka_respond)(r);
 }
 
 /* Only the audit log tells an unknown key from a wrong secret. */

@@ -167,6 +167,10 @@ enum status kafka_encode(const struct kafka_header *header, const union kafka_ou
                         .version = header->version,
                         .is_flexible = header->version >= row->flexible,
                         .borrows = borrows};
+    if (header->is_bare) {
+        emit_bytes(&e, out->sasl_authenticate.auth_bytes, KAFKA_SIZE_BYTES, false);
+        return e.status;
+    }
     emit_number(&e, 0, KAFKA_SIZE_BYTES);
     emit_number(&e, header->correlation_id, sizeof(int32_t));
     if (header->api != KAFKA_API_API_VERSIONS) { /* whose reader does not know our versions yet */

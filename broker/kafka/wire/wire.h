@@ -130,6 +130,7 @@ struct kafka_header {
     int16_t version;
     int32_t correlation_id;
     const char *client_id; /* "" for null */
+    bool is_bare;          /* a SaslAuthenticate whose frames hold only its auth_bytes */
 };
 
 /* Decodes a frame without its size. Strings and lists are in the arena; RAW_STRING and BYTES point
