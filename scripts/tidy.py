@@ -109,7 +109,7 @@ LAYERS = {
                           "controller/state controller/state/db controller/core controller/core/scaling controller/state/watch",
     "controller/active": "lib/identity lib/risk lib/access lib/delivery/spec lib/archive lib/iam lib/iam/rights lib/dynamodb proto/wire proto/net proto/schema "
                          "controller/core/balance controller/core/coordinator controller/state/command "
-                         "controller/state/db lib/usage lib/analytics lib/team lib/oidc "
+                         "controller/state/db lib/usage lib/analytics lib/team lib/oidc lib/kafka_topic "
                          "controller/context controller/core/election controller/core controller/core/lag controller/core/lease "
                          "controller/core/moves controller/state controller/core/scaling controller/state/secret lib/delivery/spec lib/flow",
     "controller/gateway/iam": "lib/oidc lib/access lib/aws lib/iam lib/iam/rights proto/schema",
@@ -131,7 +131,7 @@ LAYERS = {
     "client/examples": "",
     "client/python/native": "",
     "lib/function": "lib/delivery/event lib/objects",
-    "apps/status": "lib/risk client/admin lib/delivery/spec lib/flow proto/schema",
+    "apps/status": "lib/kafka_topic lib/risk client/admin lib/delivery/spec lib/flow proto/schema",
     "apps/worker": "client/admin lib/flow proto/schema client/handle lib/aws lib/delivery/spec lib/process",
     "apps/topics/enqueue": "client/cluster proto/schema",
     "apps/topics/server": "apps/worker lib/access lib/objects client/consumer client/handle client/producer client/reader lib/delivery/spec lib/flow "

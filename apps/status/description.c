@@ -4,11 +4,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "apps/status/groups.h"
+
 void description_release(struct description *d)
 {
     free(d->workers);
     free(d->leases);
     free(d->lags);
+    arena_release(&d->arena);
 }
 
 static enum weir_status add_page(struct description *d, struct weir_apps *page)
@@ -60,21 +63,34 @@ enum weir_status description_get(const struct probe *probe, enum weir_app_action
     return error->status;
 }
 
-void lease_position_text(const struct weir_app_position *at, const struct lag *lag,
-                         char out[LEASE_POSITION_BYTES])
+void description_work_out_lags(const struct probe *probe, struct description *d, enum lag_ages ages)
 {
+    if (d->group == NULL) {
+        lags_work_out(probe, d->leases, d->lease_count, d->time_ms, ages, d->lags);
+    } else if (ages != LAG_NO_AGES) {
+        group_lags_work_out(probe, d);
+    }
+}
+
+void description_checkpoint_text(const struct description *d, size_t lease, bool as_sequence_number,
+                                 char out[LEASE_POSITION_BYTES])
+{
+    const struct weir_app_position *at = &d->leases[lease].checkpoint;
+    const struct lag *lag = &d->lags[lease];
     static const char *const names[] = {"TRIM_HORIZON", "LATEST", "AT_TIMESTAMP", "", "SHARD_END"};
     if (at->type != WEIR_APP_AT_OFFSET && at->type <= WEIR_APP_SHARD_END) {
-        (void)snprintf(out, LEASE_POSITION_BYTES, "%s", names[at->type]);
-    } else if (lag != NULL && lag->sequence_number[0] != '\0') {
+        (void)snprintf(out, LEASE_POSITION_BYTES, "%s",
+                       d->group != NULL ? "NONE" : names[at->type]);
+    } else if (as_sequence_number && lag->sequence_number[0] != '\0') {
         (void)snprintf(out, LEASE_POSITION_BYTES, "%s", lag->sequence_number);
     } else {
         (void)snprintf(out, LEASE_POSITION_BYTES, "offset %llu", (unsigned long long)at->offset);
     }
 }
 
-void app_worker_write(const struct weir_app_worker *worker, struct json *json)
+void description_write_worker(const struct description *d, size_t at, struct json *json)
 {
+    const struct weir_app_worker *worker = &d->workers[at];
     json_object_begin(json, NULL);
     json_string(json, "worker", worker->name);
     json_number(json, "joined_ms", worker->joined_ms);
@@ -86,5 +102,11 @@ void app_worker_write(const struct weir_app_worker *worker, struct json *json)
     json_number(json, "leases", worker->leases);
     json_number(json, "bytes_per_s", worker->bytes_per_s);
     json_bool(json, "draining", worker->draining);
+    if (d->group != NULL) {
+        const Weir__KafkaMember *member = d->group->group->members[at];
+        json_string(json, "client_id", member->client_id);
+        json_string(json, "host", member->client_host);
+        json_string(json, "instance", member->instance);
+    }
     json_object_end(json);
 }

@@ -11,7 +11,7 @@ struct judge_finding {
     char what[JUDGE_TEXT_BYTES], todo[JUDGE_TEXT_BYTES];
     const char *code; /* "broker_down": stable, unlike the sentences */
     const char *
-        kind; /* of its subject: cluster, broker, controller, stream, app, delivery, sql, queue or topic */
+        kind; /* of its subject: cluster, broker, controller, stream, app, group, delivery, sql, queue or topic */
     char name[JUDGE_NAME_BYTES];    /* of its subject; "": no single one */
     char command[JUDGE_TEXT_BYTES]; /* that fixes it or shows more; or "" */
 };

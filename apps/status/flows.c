@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "apps/status/description.h"
+#include "apps/status/groups.h"
 #include "base/array.h"
 #include "base/minmax.h"
 #include "client/admin/admin.h"
@@ -22,6 +23,7 @@ void flow_write(const Weir__Flow *flow, struct json *json)
     json_bool(json, "dropping", flow_is_dropping(flow));
     json_bool(json, "rejecting", flow->is_rejecting);
     json_bool(json, "wrong_table", flow->has_wrong_table);
+    json_bool(json, "rebalancing", flow->keeps_rebalancing);
     json_number(json, "waiting", flow->waiting);
     json_bool(json, "waiting_is_upper_bound", flow_waiting_is_upper_bound(flow));
     json_bool(json, "waiting_is_estimate", flow->is_estimate);
@@ -48,10 +50,12 @@ static void read_age(const struct probe *probe, Weir__Flow *flow, struct arena *
     struct weir_error error;
     (void)snprintf(application, sizeof(application), "%s%s",
                    flow->kind == FLOW_KIND(DELIVERY) ? SPEC_APPLICATION : "", flow->name);
-    if (description_get(probe,
-                        flow->kind == FLOW_KIND(KCL) ? WEIR_APP_DESCRIBE_KCL : WEIR_APP_DESCRIBE,
-                        application, &d, &error) == WEIR_OK) {
-        lags_work_out(probe, d.leases, d.lease_count, d.time_ms, LAG_AGES_AT_RISK, d.lags);
+    const enum weir_app_action action =
+        flow->kind == FLOW_KIND(KCL) ? WEIR_APP_DESCRIBE_KCL : WEIR_APP_DESCRIBE;
+    if ((flow->kind == FLOW_KIND(KAFKA)
+             ? description_of_group(probe, application, &d, &error)
+             : description_get(probe, action, application, &d, &error)) == WEIR_OK) {
+        description_work_out_lags(probe, &d, LAG_AGES_AT_RISK);
         for (size_t i = 0; i < d.lease_count; i++) {
             if (is_nearer_to_expiry(&d.lags[i], flow)) {
                 flow->oldest_ms = d.lags[i].ms;
@@ -63,6 +67,13 @@ static void read_age(const struct probe *probe, Weir__Flow *flow, struct arena *
         }
     }
     description_release(&d);
+}
+
+/* The controller's age is at least half the true one, so this one is far from expiry. */
+static bool is_group_in_step(const Weir__Flow *flow)
+{
+    return flow->kind == FLOW_KIND(KAFKA) && !flow_has_finding(flow) &&
+           flow->oldest_ms < flow->retention_ms / 10;
 }
 
 static int urgency(const Weir__Flow *flow)
@@ -122,7 +133,7 @@ enum weir_status flows_check(const struct probe *probe, bool reads_ages, struct 
         }
     }
     for (size_t i = 0; reads_ages && i < all->n_flows && probe_left_ms(probe) > 0; i++) {
-        if (flow_has_unread_records(all->flows[i])) {
+        if (flow_has_unread_records(all->flows[i]) && !is_group_in_step(all->flows[i])) {
             read_age(probe, all->flows[i], arena);
         }
     }

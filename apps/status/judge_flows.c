@@ -5,6 +5,7 @@
 
 #include "apps/status/archive.h"
 #include "apps/status/flows.h"
+#include "apps/status/group_name.h"
 #include "apps/status/rules.h"
 #include "base/date.h"
 #include "lib/flow/totals.h"
@@ -110,6 +111,14 @@ static const struct wording wordings[FLOW_KINDS + 1] = {
                             "check the store, and the log of weir-archivist",
                             {0}},
     [FLOW_KIND(WORKER)] = {"worker", "cluster", "record", NULL, NULL, "see its log", {0}},
+    [FLOW_KIND(KAFKA)] =
+        {"Kafka group",
+         "group",
+         "record",
+         NULL,
+         NULL,
+         "check that its members run, process records and commit offsets",
+         {[FLOW_UNATTENDED] = CODE(app_idle), [FLOW_UNREPORTED] = CODE(app_backlog_unknown)}},
     [FLOW_KINDS] = {"flow", "cluster", "record", NULL, NULL, "a newer weirctl tells more", {0}},
 };
 
@@ -126,8 +135,22 @@ struct phrases {
     const struct wording *wording;
     struct about about;
     char who[JUDGE_TEXT_BYTES];
-    char facts[JUDGE_TEXT_BYTES]; /* each begins with "; " */
+    char facts[JUDGE_TEXT_BYTES];                           /* each begins with "; " */
+    char operand[GROUP_OPERAND_BYTES + sizeof("--kafka ")]; /* of `weirctl app` */
+    char command[JUDGE_TEXT_BYTES];
 };
+
+/* Clients choose the names of a group and its members. */
+static void name_group(const Weir__Flow *flow, struct phrases *out)
+{
+    char label[GROUP_LABEL_BYTES], operand[GROUP_OPERAND_BYTES];
+    group_label(flow->name, label);
+    group_operand(flow->name, operand);
+    (void)snprintf(out->who, sizeof(out->who), "%s %s", out->wording->noun, label);
+    (void)snprintf(out->operand, sizeof(out->operand), "--kafka %s", operand);
+    (void)snprintf(out->command, sizeof(out->command), "weirctl app describe %s", out->operand);
+    out->about.command = out->command;
+}
 
 static void write_phrases(const Weir__Flow *flow, struct phrases *out)
 {
@@ -135,7 +158,7 @@ static void write_phrases(const Weir__Flow *flow, struct phrases *out)
         &wordings[(unsigned)flow->kind < FLOW_KINDS ? flow->kind : FLOW_KINDS];
     bool is_hidden = flow->kind == FLOW_KIND(TOPICS) || flow->kind == FLOW_KIND(LEDGER);
     bool has_detail = flow->detail[0] != '\0';
-    char waiting[64] = "";
+    char waiting[64] = "", runner[GROUP_LABEL_BYTES];
     *out = (struct phrases){
         .flow = flow,
         .wording = wording,
@@ -143,6 +166,11 @@ static void write_phrases(const Weir__Flow *flow, struct phrases *out)
     (void)snprintf(out->who, sizeof(out->who), "%s %s%s%s%s", wording->noun,
                    flow->name[0] != '\0' ? flow->name : "the cluster", has_detail ? " (" : "",
                    flow->detail, has_detail ? ")" : "");
+    (void)snprintf(out->operand, sizeof(out->operand), "%s", flow->name);
+    group_label(flow->runner, runner);
+    if (flow->kind == FLOW_KIND(KAFKA)) {
+        name_group(flow, out);
+    }
     if (flow->waiting > 0) {
         (void)snprintf(waiting, sizeof(waiting), "; %s%" PRIu64 " %s%s",
                        flow_waiting_is_upper_bound(flow) ? "up to "
@@ -151,16 +179,17 @@ static void write_phrases(const Weir__Flow *flow, struct phrases *out)
                        flow->waiting, wording->unit, flow->waiting == 1 ? " waits" : "s wait");
     }
     (void)snprintf(out->facts, sizeof(out->facts), "%s%s%.64s%s%s", waiting,
-                   flow->runner[0] != '\0' ? "; it runs on " : "", flow->runner,
+                   flow->runner[0] != '\0' ? "; it runs on " : "", runner,
                    flow->error[0] != '\0' ? "; last error: " : "", flow->error);
 }
 
-static void advise_on_abandoned(const Weir__Flow *flow, char out[JUDGE_TEXT_BYTES])
+static void advise_on_abandoned(const struct phrases *p, char out[JUDGE_TEXT_BYTES])
 {
+    const Weir__Flow *flow = p->flow;
     (void)snprintf(
         out, JUDGE_TEXT_BYTES,
         "start a worker that reads %s; only if it no longer needs that stream: weirctl app remove-stream %s %s",
-        flow->abandoned, flow->name, flow->abandoned);
+        flow->abandoned, p->operand, flow->abandoned);
 }
 
 static void add_unattended(struct judge *judge, const struct phrases *p)
@@ -169,16 +198,17 @@ static void add_unattended(struct judge *judge, const struct phrases *p)
     char todo[JUDGE_TEXT_BYTES], command[64];
     if (p->wording->program == NULL) {
         if (flow->abandoned[0] != '\0') {
-            advise_on_abandoned(flow, todo);
+            advise_on_abandoned(p, todo);
         } else {
             (void)snprintf(todo, sizeof(todo),
                            "start its workers; only if it is no longer used: weirctl app delete %s",
-                           flow->name);
+                           p->operand);
         }
         judge_add(judge, &p->about, WARNING, todo,
-                  "%s is not reading %u of %u shards: %" PRIu64 " record%s", p->who,
-                  flow->unattended_lanes, flow->lanes, flow->unattended_waiting,
-                  flow->unattended_waiting == 1 ? " waits" : "s wait");
+                  "%s is not reading %u of %u %s: %" PRIu64 " record%s", p->who,
+                  flow->unattended_lanes, flow->lanes,
+                  flow->kind == FLOW_KIND(KAFKA) ? "partitions" : "shards",
+                  flow->unattended_waiting, flow->unattended_waiting == 1 ? " waits" : "s wait");
         return;
     }
     (void)snprintf(todo, sizeof(todo), "start a %s; if one is running, see its log",
@@ -198,7 +228,7 @@ static void add_expiring(struct judge *judge, const struct phrases *p)
                    flow->is_by_size ? "greater size (weirctl stream retention-size)"
                                     : "longer retention");
     if (flow->abandoned[0] != '\0' && strcmp(flow->abandoned, flow->source) == 0) {
-        advise_on_abandoned(flow, todo);
+        advise_on_abandoned(p, todo);
     }
     if (flow->is_by_size) {
         judge_add(judge, &p->about, PROBLEM, todo,
@@ -258,10 +288,12 @@ static const char *with_acknowledgement(const Weir__Flow *flow, const char *advi
                                         char out[JUDGE_TEXT_BYTES + FLOW_ID_BYTES])
 {
     static const char then[] = "; then weirctl acknowledge ";
-    char id[FLOW_ID_BYTES];
+    char id[FLOW_ID_BYTES], quoted[GROUP_OPERAND_BYTES];
     flow_id(flow->kind, flow->name, flow->detail, id);
+    group_operand(id, quoted);
     (void)snprintf(out, JUDGE_TEXT_BYTES + FLOW_ID_BYTES, "%.*s%s%s",
-                   (int)(JUDGE_TEXT_BYTES - sizeof(then)), advice, then, id);
+                   (int)(JUDGE_TEXT_BYTES - sizeof(then)), advice, then,
+                   flow->kind == FLOW_KIND(KAFKA) ? quoted : id);
     return out;
 }
 
@@ -472,6 +504,13 @@ void judge_flow(struct judge *judge, const Weir__Flow *flow, const struct weir_a
     add_state(judge, &p, state);
     if (flow->has_old_rules) {
         add_old_rules(judge, &p);
+    }
+    if (flow->keeps_rebalancing) {
+        p.about.code = CODE(group_rebalancing);
+        judge_add(
+            judge, &p.about, WARNING,
+            "look for members that restart, or exceed max.poll.interval.ms or session.timeout.ms",
+            "%s keeps rebalancing%s", p.who, p.facts);
     }
 }
 

@@ -9,6 +9,9 @@ static const struct {
     [UNSEEN_APPLICATIONS] =
         {KIND(APP) | KIND(KCL),
          "some applications were not checked: that needs weir:DescribeApplication and kinesis:DescribeStream on *"},
+    [UNSEEN_KAFKA_GROUPS] =
+        {KIND(KAFKA),
+         "some Kafka groups were not checked: that needs kafka-cluster:DescribeGroup and kinesis:DescribeStream on *"},
     [UNSEEN_DELIVERIES] =
         {KIND(DELIVERY),
          "some deliveries were not checked: that needs firehose:DescribeDeliveryStream on *"},

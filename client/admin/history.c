@@ -3,6 +3,7 @@
 
 #include "base/minmax.h"
 #include "client/admin/history.h"
+#include "client/admin/kafka_groups.h"
 #include "client/handle/result.h"
 #include "proto/schema/in_arena.h"
 #include "proto/schema/monitor.pb-c.h"
@@ -150,12 +151,13 @@ static void add_brokers(const struct asking *a, struct weir_history *out)
 }
 
 static enum weir_status get_lag(struct weir_client *client, const struct weir_history_query *query,
-                                const struct asking *a, uint32_t timeout_ms,
+                                bool is_group, const struct asking *a, uint32_t timeout_ms,
                                 struct weir_error *error)
 {
     Weir__GetLagHistory body = WEIR__GET_LAG_HISTORY__INIT;
     body.application = admin_text(query->application);
     body.is_kcl = query->is_kcl;
+    body.is_kafka_group = is_group;
     struct admin_read read = {RPC_LAG_HISTORY, &body.base, &weir__lag_history__descriptor,
                               a->calls.arena, NULL};
     enum weir_status status = admin_read(client, &read, timeout_ms, error);
@@ -174,9 +176,10 @@ static enum weir_status get_lag(struct weir_client *client, const struct weir_hi
     return status;
 }
 
-enum weir_status weir_history_get(struct weir_client *client,
-                                  const struct weir_history_query *query, uint32_t timeout_ms,
-                                  struct weir_history **out, struct weir_error *error)
+static enum weir_status get_history(struct weir_client *client,
+                                    const struct weir_history_query *query, bool is_group,
+                                    uint32_t timeout_ms, struct weir_history **out,
+                                    struct weir_error *error)
 {
     const Weir__HistoryQuery span = history_span(query->from_ms, query->step_minutes);
     struct asking a = {.first = span.start_minute,
@@ -197,9 +200,24 @@ enum weir_status weir_history_get(struct weir_client *client,
                                     .reply_type = &weir__history__descriptor,
                                     .arena = result_arena(result)};
     if (query->application != NULL) {
-        return result_give(result, get_lag(client, query, &a, timeout_ms, error), out, error);
+        return result_give(result, get_lag(client, query, is_group, &a, timeout_ms, error), out,
+                           error);
     }
     enum weir_status status = broker_calls_run(client, &a.calls, timeout_ms, error);
     add_brokers(&a, result);
     return result_give(result, status, out, error);
+}
+
+enum weir_status weir_history_get(struct weir_client *client,
+                                  const struct weir_history_query *query, uint32_t timeout_ms,
+                                  struct weir_history **out, struct weir_error *error)
+{
+    return get_history(client, query, false, timeout_ms, out, error);
+}
+
+enum weir_status admin_group_history(struct weir_client *client,
+                                     const struct weir_history_query *query, uint32_t timeout_ms,
+                                     struct weir_history **out, struct weir_error *error)
+{
+    return get_history(client, query, true, timeout_ms, out, error);
 }

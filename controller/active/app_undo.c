@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/array.h"
+#include "base/minmax.h"
 #include "controller/active/leases.h"
 
 struct kept_position {
@@ -11,7 +12,7 @@ struct kept_position {
 };
 
 struct undo_search {
-    const char *application;
+    const char *application, *kafka_group; /* one is empty */
     bool takes_all, has_failed;
     uint64_t group; /* of the newest event */
     struct kept_position *found;
@@ -22,7 +23,8 @@ static bool see_event(const Weir__Event *event, void *context)
 {
     struct undo_search *search = context;
     const Weir__FormerPositions *former = event->former;
-    if (former == NULL || strcmp(former->application, search->application) != 0) {
+    if (former == NULL || strcmp(former->application, search->application) != 0 ||
+        strcmp(former->kafka_group, search->kafka_group) != 0) {
         return true;
     }
     if (search->count > 0 && !search->takes_all &&
@@ -74,18 +76,12 @@ static void keep_oldest(const struct undo_search *search, struct arena *arena,
     }
 }
 
-bool app_undo_find(const struct controller *c, struct session_call *call,
-                   const Weir__AppControl *in, uint64_t created_ms, struct arena *arena,
-                   Weir__FormerPositions *out)
+/* Of all events since `since_ms` if the search takes all, and else of the last. */
+static bool find_former(const struct controller *c, struct session_call *call,
+                        struct undo_search search, uint64_t since_ms, struct arena *arena,
+                        Weir__FormerPositions *out)
 {
-    const Weir__LeasePosition *since = in->position;
-    struct undo_search search = {
-        .application = in->application,
-        .takes_all = since != NULL && since->type == WEIR__LEASE_POSITION_TYPE__LEASE_AT_TIMESTAMP};
-    struct db_events_query query = {.from_ms = created_ms, .stream = ""};
-    if (search.takes_all && since->timestamp_ms > created_ms) {
-        query.from_ms = since->timestamp_ms < INT64_MAX ? since->timestamp_ms : INT64_MAX;
-    }
+    const struct db_events_query query = {.from_ms = min_u64(since_ms, INT64_MAX), .stream = ""};
     weir__former_positions__init(out);
     db_events_each(c->db, &query, see_event, &search);
     if (search.count > 0) {
@@ -97,11 +93,34 @@ bool app_undo_find(const struct controller *c, struct session_call *call,
         return false;
     }
     if (out->n_leases == 0) {
-        session_reply_error(call, STATUS_NOT_FOUND, NULL,
-                            "no event has former checkpoints of application %s%s", in->application,
-                            search.takes_all ? " since then" : "");
+        session_reply_error(call, STATUS_NOT_FOUND, NULL, "no event has former %s%s%s",
+                            search.application[0] != '\0' ? "checkpoints of application "
+                                                          : "offsets of the group",
+                            search.application, search.takes_all ? " since then" : "");
     }
     return out->n_leases > 0;
+}
+
+bool app_undo_find(const struct controller *c, struct session_call *call,
+                   const Weir__AppControl *in, uint64_t created_ms, struct arena *arena,
+                   Weir__FormerPositions *out)
+{
+    const Weir__LeasePosition *since = in->position;
+    const struct undo_search search = {
+        .application = in->application,
+        .kafka_group = "",
+        .takes_all = since != NULL && since->type == WEIR__LEASE_POSITION_TYPE__LEASE_AT_TIMESTAMP};
+    return find_former(c, call, search,
+                       max_u64(search.takes_all ? since->timestamp_ms : 0, created_ms), arena, out);
+}
+
+bool app_undo_find_offsets(const struct controller *c, struct session_call *call,
+                           const Weir__KafkaGroupControl *in, uint64_t created_ms,
+                           struct arena *arena, Weir__FormerPositions *out)
+{
+    const struct undo_search search = {
+        .application = "", .kafka_group = in->group, .takes_all = in->since_ms != 0};
+    return find_former(c, call, search, max_u64(in->since_ms, created_ms), arena, out);
 }
 
 void app_undo_describe(const struct controller *c, struct session_call *call,

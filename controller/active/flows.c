@@ -6,6 +6,7 @@
 #include "base/metrics.h"
 #include "base/minmax.h"
 #include "base/trace.h"
+#include "controller/active/kafka_positions.h"
 #include "controller/context/rights.h"
 
 enum {
@@ -63,7 +64,9 @@ bool flows_is_visible(struct controller *c, const struct session_call *call, con
     switch ((unsigned)flow->kind) {
     case FLOW_KIND(APP):
     case FLOW_KIND(KCL):
-        return rights_see_application(c, call, name) &&
+    case FLOW_KIND(KAFKA):
+        return (flow->kind == FLOW_KIND(KAFKA) ? kafka_group_is_visible(c, call, name)
+                                               : rights_see_application(c, call, name)) &&
                (flow->source[0] == '\0' || rights_see(c, call, flow->source, NULL)) &&
                (flow->abandoned[0] == '\0' || rights_see(c, call, flow->abandoned, NULL));
     case FLOW_KIND(DELIVERY):
@@ -179,6 +182,9 @@ static void write_findings(const struct flow_tracker *tracker, struct metrics *m
         if (flow->facts.has_old_rules) {
             metrics_put(m, 1, "flow", flow->id, "kind", kind, "reason", "old_rules", NULL);
         }
+        if (flow->facts.keeps_rebalancing) {
+            metrics_put(m, 1, "flow", flow->id, "kind", kind, "reason", "rebalancing", NULL);
+        }
     }
 }
 
@@ -230,10 +236,11 @@ static void log_changes(const struct flow_tracker *tracker)
         if (has_finding != flow->had_finding && logged++ < LOGGED_MAX) {
             flow->had_finding = has_finding;
             trace(has_finding ? TRACE_WARNING : TRACE_INFO, "flows", "%s: %s%s", flow->id,
-                  flow_is_dropping(&flow->facts) ? "dropping"
-                  : flow->facts.is_rejecting     ? "rejecting"
-                  : flow->facts.has_wrong_table  ? "its table is wrong"
-                                                 : flow_state_name(flow_state(&flow->facts)),
+                  flow_is_dropping(&flow->facts)  ? "dropping"
+                  : flow->facts.is_rejecting      ? "rejecting"
+                  : flow->facts.has_wrong_table   ? "its table is wrong"
+                  : flow->facts.keeps_rebalancing ? "it keeps rebalancing"
+                                                  : flow_state_name(flow_state(&flow->facts)),
                   flow->facts.has_old_rules ? ", under old SQL rules" : "");
         }
     }
@@ -257,6 +264,7 @@ void flows_run_round(struct flows *all)
     flows_sample_seals(all);
     flows_sample_providers(all);
     flows_sample_reseal(all);
+    flows_sample_kafka_groups(all);
     flows_sample_losses(all);
     db_reads_end(c->db);
     flow_tracker_end(&all->tracker);

@@ -79,7 +79,8 @@ void flows_sample_escrow(struct flows *all);
 void flows_sample_seals(struct flows *all);
 void flows_sample_providers(struct flows *all);
 void flows_sample_reseal(struct flows *all);
-void flows_sample_losses(struct flows *all); /* after all others */
+void flows_sample_kafka_groups(struct flows *all); /* late, so that many crowd no others out */
+void flows_sample_losses(struct flows *all);       /* after all others */
 
 /* A finding at once. `role` is a FLOW_ROLE_. */
 void flows_add_failure(struct flows *all, const char *role, const char *name, uint64_t lane,

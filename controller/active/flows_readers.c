@@ -6,14 +6,17 @@
 #include "base/minmax.h"
 #include "base/stream_name.h"
 #include "controller/active/flows.h"
+#include "controller/active/kafka_positions.h"
 #include "controller/active/kcl.h"
 #include "controller/active/leases.h"
 #include "lib/delivery/spec/spec.h"
+#include "lib/kafka_topic/consumer.h"
 
 enum {
     SIZE_VALID_MS = 20 * 1000,
     TURN_MS = 3, /* more for each replica of the leader */
     APP_HOLD_MS = 10 * 1000,
+    KAFKA_HOLD_MS = 60 * 1000, /* Connect's interval between commits */
     KCL_HOLD_MS = 5 * 60 * 1000,
     HOUR_MS = 3600 * 1000,
 };
@@ -28,12 +31,12 @@ static uint64_t valid_ms(const struct controller *c, const struct db_shard *row)
 
 /* Records are taken to be of equal size. */
 static void add_size(const struct controller *c, const struct db_shard *row,
-                     const struct lag_shard *size, struct flow_lane *lane)
+                     const struct lag_shard *size, uint64_t records, struct flow_lane *lane)
 {
     const Weir__StreamAttributes *a = watch_attributes(c->watch, (uint32_t)(row->id >> 32));
     if (a != NULL && a->retention_mib != 0 && row->lineage.state != DB_SHARD_CLOSED &&
-        size->records > 0) {
-        lane->share_of_size = (double)lane->waiting / (double)size->records * (double)size->bytes /
+        records > 0) {
+        lane->share_of_size = (double)lane->waiting / (double)records * (double)size->bytes /
                               (double)((uint64_t)a->retention_mib << 20);
     }
 }
@@ -65,7 +68,7 @@ struct flow_lane flows_shard_lane(const struct flows *all, uint64_t shard,
     lane.waiting = lag_behind_records(size, next);
     lane.is_upper_bound = lag_is_upper_bound(size, next, checkpoint->type == DB_AT_TIMESTAMP);
     lane.has_work = lane.waiting > 0;
-    add_size(c, row, size, &lane);
+    add_size(c, row, size, size->records, &lane);
     if (lane.has_work) {
         lane.oldest_ms = lag_behind_ms(sizes_lag(c), shard, next, all->clock_ms);
         lane.retention_ms = (uint64_t)stream->retention_hours * HOUR_MS;
@@ -235,6 +238,72 @@ void flows_sample_applications(struct flows *all)
         add_kcl(all, &apps[i]);
     }
     all->tracker.is_incomplete |= arena.failed;
+}
+
+/* ---- Kafka's groups ---- */
+
+static struct flow_lane partition_lane(const struct flows *all,
+                                       const Weir__KafkaPositions__Topic *topic,
+                                       const Weir__KafkaPositions__Partition *at)
+{
+    const struct controller *c = all->c;
+    const uint64_t shard = db_shard_id(topic->stream_id, at->shard);
+    const struct db_shard *row = watch_shard(c->watch, shard);
+    const struct lag_shard *size = lag_find(sizes_lag(c), shard);
+    struct flow_lane lane = {.id = shard,
+                             .position = (uint64_t)at->offset,
+                             .source = topic->stream,
+                             .runner = at->owner,
+                             .hold_ms = KAFKA_HOLD_MS,
+                             .has_own_pace = true,
+                             .is_unattended = at->is_unattended,
+                             .is_unreported = at->is_unreported};
+    if (at->offset < 0 || at->is_unreported || row == NULL) {
+        return lane;
+    }
+    lane.is_unreported = controller_now(c) > size->reported_ms + valid_ms(c, row);
+    lane.first = max_u64(lane.position, size->first_ordinal);
+    lane.end = lane.first + at->records;
+    lane.waiting = at->records;
+    lane.has_work = at->records > 0;
+    add_size(c, row, size,
+             max_u64(size->records, kafka_records_between(size->first_ordinal, size->next_ordinal)),
+             &lane);
+    if (lane.has_work) {
+        lane.oldest_ms = at->ms;
+        lane.retention_ms =
+            (uint64_t)watch_stream(c->watch, topic->stream_id)->retention_hours * HOUR_MS;
+    }
+    return lane;
+}
+
+static bool add_kafka_group(Weir__KafkaPositions *positions, void *context)
+{
+    struct flows *all = context;
+    const Weir__KafkaGroup *group = positions->group;
+    struct flow *flow = flow_track(&all->tracker, FLOW_KIND(KAFKA), group->name, "");
+    if (flow == NULL) {
+        return false;
+    }
+    flow_track_generation(&all->tracker, flow, (uint64_t)group->generation);
+    for (size_t t = 0; t < positions->n_topics; t++) {
+        const Weir__KafkaPositions__Topic *topic = positions->topics[t];
+        bool is_abandoned = group->member_count > 0 && topic->records > 0;
+        for (size_t p = 0; p < topic->n_partitions; p++) {
+            const struct flow_lane lane = partition_lane(all, topic, topic->partitions[p]);
+            flow_track_lane(&all->tracker, flow, &lane);
+            is_abandoned &= lane.is_unattended;
+        }
+        note_abandoned(all, flow, is_abandoned ? topic->stream : NULL);
+    }
+    return true;
+}
+
+void flows_sample_kafka_groups(struct flows *all)
+{
+    if (!kafka_positions_each(all->c, KAFKA_WATCHED, add_kafka_group, all)) {
+        all->tracker.is_incomplete = true;
+    }
 }
 
 uint64_t flows_stalled_ms(const struct controller *c, Weir__Flow__Kind kind, const char *name,

@@ -8,6 +8,7 @@
 #include "base/minmax.h"
 #include "controller/active/duty.h"
 #include "controller/active/kafka_groups.h"
+#include "controller/active/kafka_positions.h"
 #include "proto/net/act_as.h"
 #include "proto/schema/in_arena.h"
 
@@ -187,6 +188,8 @@ void kafka_commits_take(struct controller *c, struct session_call *call,
     kafka_group_error error =
         offsets + in->n_topics > KAFKA_COMMIT_PARTITIONS_MAX || bytes > KAFKA_COMMIT_BYTES_MAX
             ? GROUP_ERROR(INVALID_COMMIT_OFFSET_SIZE)
+        : commit.removes && kafka_topic_is_unread(c, in)
+            ? GROUP_ERROR(NONE)
             : coordinator_admit_commit(core, controller_now(c), &commit);
     if (!command_is_known(&commit.base)) { /* it would fail the others in its command */
         reply_malformed(call);

@@ -124,6 +124,11 @@ struct coordinator *kafka_groups_for(struct controller *c, struct session_call *
     return core_for(c, call, group, false);
 }
 
+const struct coordinator *kafka_groups_core(const struct controller *c)
+{
+    return groups_of(c)->core;
+}
+
 /* ---- into the rows ---- */
 
 struct group_store {

@@ -11,6 +11,8 @@ struct metrics;
  * rejected. */
 struct coordinator *kafka_groups_for(struct controller *c, struct session_call *call,
                                      const char *group);
+/* It need not hold a group that has members. NULL: there is none. */
+const struct coordinator *kafka_groups_core(const struct controller *c);
 /* After a change of the coordinator: stores what has changed, and sets the timer. */
 void kafka_groups_wake(struct controller *c);
 
@@ -21,6 +23,10 @@ void kafka_groups_reply_error(struct session_call *call, kafka_group_error error
 /* SET_OFFSETS and REMOVE_OFFSETS; replies when they are durable. */
 void kafka_commits_take(struct controller *c, struct session_call *call,
                         const Weir__KafkaGroupControl *in);
+
+/* LIST_POSITIONS and the actions after it; within a read of the rows. */
+void kafka_positions_reply(struct controller *c, struct session_call *call,
+                           const Weir__KafkaGroupControl *in);
 
 /* Also of a controller that is not active. */
 void kafka_groups_metrics(const struct controller *c, struct metrics *m);

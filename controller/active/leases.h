@@ -47,6 +47,10 @@ size_t lease_parents(const struct controller *c, uint64_t id, uint64_t out[DB_PA
 bool app_undo_find(const struct controller *c, struct session_call *call,
                    const Weir__AppControl *in, uint64_t created_ms, struct arena *arena,
                    Weir__FormerPositions *out);
+/* The same of a Kafka group. */
+bool app_undo_find_offsets(const struct controller *c, struct session_call *call,
+                           const Weir__KafkaGroupControl *in, uint64_t created_ms,
+                           struct arena *arena, Weir__FormerPositions *out);
 /* Answers DESCRIBE_UNDO. */
 void app_undo_describe(const struct controller *c, struct session_call *call,
                        const Weir__FormerPositions *former, struct arena *arena);

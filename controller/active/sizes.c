@@ -1,5 +1,5 @@
 /* What leaders say of their shards' sizes, and what follows from it: how large streams are, and how far
- * applications are behind. For metrics, SIZES and LAG_HISTORY. */
+ * applications are behind. For metrics, SIZES and the history of lags. */
 #include "controller/active/sizes.h"
 
 #include <stdio.h>
@@ -9,12 +9,13 @@
 #include "base/idmap.h"
 #include "base/metrics.h"
 #include "base/minmax.h"
-#include "base/sha256.h"
 #include "base/stream_name.h"
 #include "controller/active/archive.h"
 #include "controller/active/flows.h"
+#include "controller/active/kafka_positions.h"
 #include "controller/active/kcl.h"
 #include "controller/active/leases.h"
+#include "controller/active/trends.h"
 #include "controller/context/rights.h"
 #include "controller/core/lag/lag.h"
 
@@ -22,7 +23,7 @@ enum { LEASES_SHOWN_MAX = 1000 /* of an application */, FIRST_REPORT_S = 5 };
 
 struct sizes {
     struct lag *lag;
-    struct idmap trends; /* of struct app_trend */
+    struct idmap trends; /* trends.c */
 };
 
 static struct lag *lag_of(const struct controller *c)
@@ -45,7 +46,10 @@ void sizes_report(struct controller *c, uint32_t broker, const Weir__BrokerLoad 
                                         .gaps = from->gaps,
                                         .gap_values = from->n_gaps,
                                         .local_start = archive_listed_from(c, from),
-                                        .reported_ms = controller_now(c)};
+                                        .reported_ms = controller_now(c),
+                                        .has_ordinals = from->has_ordinals,
+                                        .first_ordinal = from->first_ordinal,
+                                        .next_ordinal = from->next_ordinal};
         if (row != NULL && row->leader.broker == broker) {
             status_ignore(lag_report(lag_of(c), &shard), "the next report follows soon");
             lag_report_arrivals(lag_of(c), from->shard, from->arrivals, from->n_arrivals);
@@ -284,6 +288,10 @@ static void write_applications(const struct controller *c, struct metrics *m)
         for (size_t i = 0; i < kcl_count; i++) {
             write_kcl(&family, &kcl[i]);
         }
+        if (c->active && family.figure != OF_UPPER_BOUNDS) {
+            kafka_lags_write(c, m, family.figure == OF_TIME,
+                             family.by_shard ? LEASES_SHOWN_MAX : 0);
+        }
     }
     arena_release(&arena);
 }
@@ -426,56 +434,11 @@ void handle_sizes(struct controller *c, struct session_call *call, Weir__Empty *
 
 /* ---- its history ---- */
 
-enum { SAMPLE_MS = 20 * 1000, MINUTE_MS = 60 * 1000, TRENDS_MAX = 4000 /* of 7 KB each */ };
+enum { SAMPLE_MS = 20 * 1000, MINUTE_MS = 60 * 1000 };
 
-struct app_trend {
-    struct idmap_node node;
-    bool exists; /* at the last sample */
-    struct trend trend;
-};
-
-static struct idmap *trends_of(const struct controller *c)
+struct idmap *sizes_trends(const struct controller *c)
 {
     return &((struct sizes *)duty_state(c, DUTY_SIZES))->trends;
-}
-
-static uint64_t trend_key(const char *application, bool is_kcl)
-{
-    uint8_t digest[SHA256_BYTES];
-    sha256_of(bytes_of_string(application), digest);
-    return get_u64(digest) + is_kcl;
-}
-
-/* NULL: there is no room for another. */
-static struct app_trend *trend_for(struct idmap *trends, uint64_t key)
-{
-    struct idmap_node *node = idmap_find(trends, key);
-    if (node != NULL) {
-        return CONTAINER_OF(node, struct app_trend, node);
-    }
-    struct app_trend *app = trends->count < TRENDS_MAX ? calloc(1, sizeof(*app)) : NULL;
-    if (app != NULL) {
-        app->node.key = key;
-    }
-    if (app == NULL || !idmap_add(trends, &app->node)) {
-        free(app);
-        return NULL;
-    }
-    return app;
-}
-
-/* Frees those that were not marked as existing since the last call. */
-static void sweep_trends(struct idmap *trends)
-{
-    IDMAP_FOR_EACH (node, trends) {
-        struct app_trend *app = CONTAINER_OF(node, struct app_trend, node);
-        if (app->exists) {
-            app->exists = false;
-        } else {
-            idmap_remove(trends, node);
-            free(app);
-        }
-    }
 }
 
 static uint64_t next_sample(struct controller *c)
@@ -490,6 +453,19 @@ static bool is_size_needed(uint64_t shard, void *context)
     const struct db_shard *row = watch_shard(c->watch, shard);
     return (row != NULL && row->phase != DB_SHARD_DELETED) ||
            db_deleted_exists(c->db, (uint32_t)(shard >> 32));
+}
+
+static bool sample_kafka_group(Weir__KafkaPositions *positions, void *context)
+{
+    struct controller *c = context;
+    const struct trend_point sum = {.minute = (uint32_t)(controller_clock_ms(c) / MINUTE_MS),
+                                    .records = positions->records,
+                                    .ms = positions->ms};
+    if (positions->n_topics > 0) {
+        trends_record(c, FLOW_KIND(KAFKA), positions->group->name,
+                      positions->is_known ? &sum : NULL);
+    }
+    return true;
 }
 
 static uint64_t sample(struct controller *c)
@@ -510,48 +486,12 @@ static uint64_t sample(struct controller *c)
             sum.is_upper_bound |= lags.rows[i]->is_upper_bound;
             sum.ms = max_u64(sum.ms, lags.rows[i]->ms);
         }
-        struct app_trend *app =
-            trend_for(trends_of(c), trend_key(first->application, first->is_kcl));
-        if (app != NULL) {
-            app->exists = true;
-        }
-        if (app != NULL && is_known) {
-            trend_record(&app->trend, sum);
-        }
+        trends_record(c, first->is_kcl ? FLOW_KIND(KCL) : FLOW_KIND(APP), first->application,
+                      is_known ? &sum : NULL);
     }
-    sweep_trends(trends_of(c));
+    (void)kafka_positions_each(c, KAFKA_WATCHED, sample_kafka_group, c);
+    trends_sweep(c);
     return next_sample(c);
-}
-
-void handle_lag_history(struct controller *c, struct session_call *call, Weir__GetLagHistory *in)
-{
-    struct trend_point points[TREND_POINTS];
-    uint32_t minutes[TREND_POINTS];
-    uint64_t records[TREND_POINTS], ms[TREND_POINTS];
-    protobuf_c_boolean is_upper_bound[TREND_POINTS];
-    if (!rights_see_application(c, call, in->application)) {
-        session_reply_error(call, STATUS_DENIED, NULL,
-                            "the lag of an application needs weir:DescribeApplication");
-        return;
-    }
-    struct idmap_node *node = idmap_find(trends_of(c), trend_key(in->application, in->is_kcl));
-    size_t count = node == NULL
-                       ? 0
-                       : trend_read(&CONTAINER_OF(node, struct app_trend, node)->trend,
-                                    (uint32_t)(controller_clock_ms(c) / MINUTE_MS), points);
-    for (size_t i = 0; i < count; i++) {
-        minutes[i] = points[i].minute;
-        records[i] = points[i].records;
-        ms[i] = points[i].ms;
-        is_upper_bound[i] = points[i].is_upper_bound;
-    }
-    Weir__LagHistory reply = WEIR__LAG_HISTORY__INIT;
-    reply.minute = minutes;
-    reply.records = records;
-    reply.ms = ms;
-    reply.is_upper_bound = is_upper_bound;
-    reply.n_minute = reply.n_is_upper_bound = reply.n_records = reply.n_ms = count;
-    reply_message(call, &reply.base);
 }
 
 /* ---- life ---- */
@@ -566,7 +506,7 @@ static bool make(struct controller *c)
 static void release(struct controller *c)
 {
     lag_free(lag_of(c));
-    sweep_trends(trends_of(c));
+    trends_sweep(c);
 }
 
 static void applied(struct controller *c, const struct db_changes *changes)

@@ -75,7 +75,7 @@ struct controller_options {
         uint32_t groups_max, group_members;
         uint32_t user_commits; /* offsets a second */
         uint32_t initial_delay_ms, session_min_ms, session_max_ms;
-        uint64_t members_bytes, offsets_bytes, retention_ms;
+        uint64_t members_bytes, offsets_bytes, retention_ms, watch_after_ms;
     } kafka;                    /* groups_max 0: the defaults */
     const char *metrics_listen; /* as pages_open(); NULL or empty: none */
     uint64_t audit_bytes;       /* these two as in struct audit_options */

@@ -258,6 +258,7 @@ static void set_defaults(struct controller_options *options)
                                                       .session_max_ms = 30 * 60 * 1000,
                                                       .members_bytes = 128 << 20,
                                                       .offsets_bytes = 256 << 20,
+                                                      .watch_after_ms = UINT64_C(10) * 60 * 1000,
                                                       .retention_ms = UINT64_C(7) * 24 * 3600000};
     }
     if (options->replace_after_ms == 0) {

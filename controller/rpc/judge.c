@@ -86,7 +86,7 @@ static bool judge_app_control(struct judgment *j, const Weir__AppControl *in)
 
 static bool judge_kafka_group(struct judgment *j, const Weir__KafkaGroupControl *in)
 {
-    if (in->action == GROUP_ACTION(LIST)) {
+    if (kafka_action_lists(in->action)) {
         return judge_no_more(j, ACCESS_OWN); /* its handler filters */
     }
     enum access_rule rule = kafka_action_only_reads(in->action)  ? ACCESS_kafka_DescribeGroup

@@ -176,6 +176,11 @@ static void read_groups(struct group_read *r)
         return;
     }
     db_reads_begin(r->c->db);
+    if (r->in->action >= GROUP_ACTION(LIST_POSITIONS)) {
+        kafka_positions_reply(r->c, r->call, r->in);
+        db_reads_end(r->c->db);
+        return;
+    }
     if (r->in->action == GROUP_ACTION(LIST)) {
         list_groups(r, core);
     } else if (r->in->action == GROUP_ACTION(DESCRIBE)) {

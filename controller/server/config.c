@@ -127,6 +127,8 @@ static const struct config_key keys[] = {
     KEY("kafka-offsets-retention", CONFIG_DURATION, kafka_retention_ms, "168h",
         "how long offsets are kept without members or commits; at least as long as their "
         "stream's records"),
+    KEY("kafka-watch-groups-after", CONFIG_DURATION, kafka_watch_after_ms, "10m",
+        "health ignores a Kafka group without members that was in use for less time"),
     KEY("kafka-user-commits", CONFIG_U32, kafka_user_commits, "20000",
         "offsets that one user may commit per second; further commits wait"),
     KEY("kafka-initial-rebalance-delay", CONFIG_DURATION, kafka_initial_delay_ms, "3s",

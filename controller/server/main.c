@@ -145,7 +145,8 @@ static struct kafka_group_options kafka_options_of(const struct server_config *c
                                         .session_max_ms = (uint32_t)config->kafka_session_max_ms,
                                         .members_bytes = config->kafka_members_bytes,
                                         .offsets_bytes = config->kafka_offsets_bytes,
-                                        .retention_ms = config->kafka_retention_ms};
+                                        .retention_ms = config->kafka_retention_ms,
+                                        .watch_after_ms = config->kafka_watch_after_ms};
 }
 
 static struct topic_options topic_options_of(const struct server_config *config)

@@ -39,7 +39,7 @@ struct server_config {
     uint32_t table_items_max, table_writes, tables_writes;
     uint32_t kafka_groups_max, kafka_group_members, kafka_user_commits;
     uint64_t kafka_initial_delay_ms, kafka_session_min_ms, kafka_session_max_ms;
-    uint64_t kafka_members_bytes, kafka_offsets_bytes, kafka_retention_ms;
+    uint64_t kafka_members_bytes, kafka_offsets_bytes, kafka_retention_ms, kafka_watch_after_ms;
     uint64_t scaling_window_ms, scaling_idle_ms, scaling_cooldown_ms;
     uint32_t scaling_shards_max;
     char *log_level, *log_format, *metrics_listen;

@@ -31,7 +31,7 @@ bool flow_is_dropping(const Weir__Flow *flow)
 bool flow_has_finding(const Weir__Flow *flow)
 {
     return flow_state(flow) != FLOW_OK || flow_is_dropping(flow) || flow->is_rejecting ||
-           flow->has_wrong_table || flow->has_old_rules;
+           flow->has_wrong_table || flow->has_old_rules || flow->keeps_rebalancing;
 }
 
 bool flow_has_unread_records(const Weir__Flow *flow)
@@ -50,7 +50,7 @@ const char *flow_kind_name(Weir__Flow__Kind kind)
 {
     static const char *const names[FLOW_KINDS] = {
         "app",   "kcl",          "delivery", "sql",    "topics",  "subscription", "fifo_topic",
-        "queue", "dead_letters", "redrive",  "ledger", "archive", "worker"};
+        "queue", "dead_letters", "redrive",  "ledger", "archive", "worker",       "kafka"};
     return (unsigned)kind < FLOW_KINDS ? names[kind] : "flow";
 }
 

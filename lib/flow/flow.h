@@ -32,7 +32,7 @@
 #define FLOW_ROLE_TOPIC  "topic"
 
 enum {
-    FLOW_KINDS = FLOW_KIND(WORKER) + 1,
+    FLOW_KINDS = FLOW_KIND(KAFKA) + 1,
     FLOW_FAILING_MS = 10 * 1000,  /* what fails for less is only retried */
     FLOW_ABSENT_MS = 15 * 1000,   /* a restart or a failover takes less */
     FLOW_STALLED_MS = 30 * 1000,  /* beyond the time for which it may buffer */

@@ -12,6 +12,8 @@ enum {
     TAKEOVERS_MAX = 2, /* as in a rolling upgrade; more are a crash loop */
     OWN_PACE_MAX_MS = 30 * 60 * 1000,
     REQUEST_GAP_MS = 27 * 1000, /* above a long poll */
+    REBALANCE_MS = 60 * 1000,
+    REBALANCES_MAX = 10,
 };
 _Static_assert((int)REQUEST_GAP_MS < (int)FLOW_STALLED_MS, "a single request is no stall");
 
@@ -132,6 +134,21 @@ struct flow *flow_track(struct flow_tracker *tracker, Weir__Flow__Kind kind, con
     flow->facts.runner = flow->runner;
     flow->facts.advanced_ms = tracker->now_ms - flow->advanced_at_ms;
     return flow;
+}
+
+/* Each rebalance puts a time off by a minute, which so tells how many were too many. */
+void flow_track_generation(const struct flow_tracker *tracker, struct flow *flow,
+                           uint64_t generation)
+{
+    const uint64_t now_ms = tracker->now_ms, most_ms = (uint64_t)REBALANCES_MAX * REBALANCE_MS;
+    if (generation != flow->generation) {
+        flow->generation = generation;
+        flow->rebalanced_at_ms = now_ms;
+        flow->restless_until_ms = min_u64(max_u64(flow->restless_until_ms, now_ms) + REBALANCE_MS,
+                                          now_ms + most_ms + REBALANCE_MS);
+    }
+    flow->facts.keeps_rebalancing = now_ms < flow->rebalanced_at_ms + REBALANCE_MS &&
+                                    flow->restless_until_ms > flow->rebalanced_at_ms + most_ms;
 }
 
 /* ---- a lane ---- */

@@ -51,6 +51,7 @@ struct flow {
 
     /* Private. */
     uint64_t round, advanced_at_ms;
+    uint64_t generation, rebalanced_at_ms, restless_until_ms;
     char name[FLOW_NAME_BYTES], detail[FLOW_NAME_BYTES], source[FLOW_NAME_BYTES / 2];
     char error[ERROR_TEXT_BYTES], runner[FLOW_NAME_BYTES];
 };
@@ -68,6 +69,10 @@ struct flow *flow_track(struct flow_tracker *tracker, Weir__Flow__Kind kind, con
                         const char *detail);
 /* Once for each lane in a round. `flow` may be NULL. */
 void flow_track_lane(struct flow_tracker *tracker, struct flow *flow, const struct flow_lane *lane);
+/* Once in a round, of a Kafka group. It keeps rebalancing if it has had a new generation in the last
+ * minute, and lately in ten rounds more than minutes have passed. */
+void flow_track_generation(const struct flow_tracker *tracker, struct flow *flow,
+                           uint64_t generation);
 void flow_tracker_end(struct flow_tracker *tracker);
 /* Frees all; it can be used again. */
 void flow_tracker_clear(struct flow_tracker *tracker);

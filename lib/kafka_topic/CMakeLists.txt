@@ -1,1 +1,1 @@
-weir_library(lib_kafka_topic SOURCES settings.c LINK base proto_schema)
+weir_library(lib_kafka_topic SOURCES consumer.c settings.c LINK base proto_schema)

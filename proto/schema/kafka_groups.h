@@ -38,10 +38,18 @@ static inline const char *kafka_group_state_name(Weir__KafkaGroup__State state)
                                                         : "Empty";
 }
 
+/* These leave out what the caller may not see, and deny nothing. */
+static inline bool kafka_action_lists(Weir__KafkaGroupControl__Action action)
+{
+    return action == GROUP_ACTION(LIST) || action == GROUP_ACTION(LIST_POSITIONS) ||
+           action == GROUP_ACTION(LIST_RECENT) || action == GROUP_ACTION(FIND);
+}
+
 static inline bool kafka_action_only_reads(Weir__KafkaGroupControl__Action action)
 {
-    return action == GROUP_ACTION(LIST) || action == GROUP_ACTION(DESCRIBE) ||
-           action == GROUP_ACTION(GET_OFFSETS);
+    return kafka_action_lists(action) || action == GROUP_ACTION(DESCRIBE) ||
+           action == GROUP_ACTION(GET_OFFSETS) || action == GROUP_ACTION(POSITIONS) ||
+           action == GROUP_ACTION(FORMER_OFFSETS);
 }
 
 static inline size_t kafka_partitions_in(Weir__KafkaOffsets *const *topics, size_t count)

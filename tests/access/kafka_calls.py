@@ -80,6 +80,9 @@ def native():
     yield from control(f"{DESCRIBE}; {USE}", 3, offsets)
     yield from control(f"{DESCRIBE}; {USE}", 3, shows=TOPIC)
     yield from control(f"{ALTER}; {USE}", 4, offsets, changes=True)
+    for listing in 1470, 1471, 1472:
+        yield from control(DESCRIBE, listing, shows=GROUP)
+    yield from control(DESCRIBE, 1473)
     yield from control(DELETE, 6, changes=True)
     yield from control(f"{DELETE}; {ALTER}", 6, {9: 1}, given="kafka_member", changes=True)
     yield from control(f"{ALTER}; {USE}", 5, offsets, changes=True)

@@ -312,6 +312,8 @@ tests:
       - {series: 'weir_flow_unhealthy{flow="queue/c",kind="queue",reason="dropping"}', values: '1 stale'}
       - {series: 'weir_flow_unhealthy{flow="delivery/d",kind="delivery",reason="rejecting"}', values: '1x10'}
       - {series: 'weir_flow_unhealthy{flow="delivery/e",kind="delivery",reason="wrong_table"}', values: '1x10'}
+      - {series: 'weir_flow_unhealthy{flow="kafka/f",kind="kafka",reason="rebalancing"}', values: '1x10'}
+      - {series: 'weir_flow_unhealthy{flow="kafka/g",kind="kafka",reason="unattended"}', values: '1x10'}
     alert_rule_test:
       - {eval_time: 1m, alertname: WeirFlowStopped, exp_alerts: []}
       - {eval_time: 20m, alertname: WeirFlowLosesData, exp_alerts: []}
@@ -325,6 +327,13 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, flow: app/b}
             exp_annotations: {summary: app/b is behind, description: Run weirctl health.}
+          - exp_labels: {severity: warning, flow: kafka/g}
+            exp_annotations: {summary: kafka/g is behind, description: Run weirctl health.}
+      - eval_time: 6m
+        alertname: WeirGroupRebalances
+        exp_alerts:
+          - exp_labels: {severity: warning, flow: kafka/f}
+            exp_annotations: {summary: kafka/f keeps rebalancing, description: Run weirctl health.}
       - eval_time: 6m
         alertname: WeirFlowLosesData
         exp_alerts:

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "apps/cli/common/text.h"
+#include "apps/status/group_name.h"
 #include "base/cleanup.h"
 #include "client/admin/admin.h"
 #include "client/admin/empty_shard.h"
@@ -46,6 +47,12 @@ static bool write_rewind(const Weir__Flow *flow, const char *stream, char out[RE
         (void)snprintf(out, REWIND_BYTES,
                        "weirctl app reset %.300s --stream %.200s --from trim-horizon", name,
                        stream);
+    } else if (flow->kind == FLOW_KIND(KAFKA)) {
+        char operand[GROUP_OPERAND_BYTES];
+        group_operand(name, operand);
+        (void)snprintf(out, REWIND_BYTES,
+                       "weirctl app reset --stream %.200s --from trim-horizon --kafka %s", stream,
+                       operand);
     } else if (flow->kind == FLOW_KIND(DELIVERY) &&
                (flow->source[0] == '\0' || strcmp(flow->source, stream) == 0)) {
         (void)snprintf(out, REWIND_BYTES, "weirctl delivery rewind %.300s --from trim-horizon",

@@ -57,7 +57,7 @@ bool figures_find_application(const struct figures *figures, const char *metric,
     const char *at = figures->text, *again = at;
     while (prom_next(&at, metric, "application", found, &value) &&
            prom_next(&again, metric, "kind", kind, &value)) {
-        if (strcmp(found, name) == 0 && (strcmp(kind, "kcl") == 0) == is_kcl) {
+        if (strcmp(found, name) == 0 && strcmp(kind, is_kcl ? "kcl" : "") == 0) {
             *out = value;
             return true;
         }

@@ -18,6 +18,10 @@ int run_app_delete(struct program *program, const char *const *words)
     struct weir_apps *apps;
     struct weir_app_request request = {
         .action = WEIR_APP_DELETE, .application = words[0], .force = program->force};
+    int code = EXIT_CODE_OK;
+    if (group_takes_command(program, words, app_group_delete, &code)) {
+        return code;
+    }
     if (weir_app(program->client, &request, program->timeout_ms, &apps, &error) != WEIR_OK) {
         return program_error(program, &error);
     }

@@ -30,8 +30,7 @@ static int send_change(struct program *program, const struct weir_app_request *r
     return EXIT_CODE_OK;
 }
 
-/* *out points to `room` if --shard is given, and is NULL otherwise. */
-static int take_shard_option(const struct program *program, uint32_t *room, const uint32_t **out)
+int app_take_shard(const struct program *program, uint32_t *room, const uint32_t **out)
 {
     *out = program->shard != NULL ? room : NULL;
     if (program->shard != NULL && weir_shard_parse(program->shard, room) != WEIR_OK) {
@@ -42,9 +41,32 @@ static int take_shard_option(const struct program *program, uint32_t *room, cons
     return EXIT_CODE_OK;
 }
 
+int app_take_place(const struct program *program, struct read_place *out)
+{
+    struct error bad;
+    if (program->from == NULL) {
+        return program_fail(program, WEIR_INVALID,
+                            "app reset needs --from trim-horizon, latest or a time");
+    }
+    return place_read_in_shard(program->from, program->from_what, out, &bad) == STATUS_OK
+               ? EXIT_CODE_OK
+               : program_fail(program, WEIR_INVALID, "--from: %s", bad.text);
+}
+
+int app_take_since(const struct program *program, struct read_place *out)
+{
+    struct error bad = {.text = "it must be a time, such as 1h or 14:00"};
+    if (program->from != NULL &&
+        (place_read(program->from, program->from_what, out, &bad) != STATUS_OK ||
+         out->from != WEIR_AT_TIMESTAMP)) {
+        return program_fail(program, WEIR_INVALID, "--from: %s", bad.text);
+    }
+    return EXIT_CODE_OK;
+}
+
 /* ---- showing a plan ---- */
 
-enum { RECORDS_TEXT_BYTES = 40, EFFECT_BYTES = 160 };
+enum { RECORDS_TEXT_BYTES = 40 };
 
 static const char *records_text(double records, bool is_upper_bound, char out[RECORDS_TEXT_BYTES])
 {
@@ -53,12 +75,12 @@ static const char *records_text(double records, bool is_upper_bound, char out[RE
     return isnan(records) ? "?" : out;
 }
 
-static void write_effect(const struct reset_plan *plan, char out[EFFECT_BYTES])
+void app_write_effect(const struct reset_plan *plan, char out[APP_EFFECT_BYTES])
 {
     char repeated[RECORDS_TEXT_BYTES], skipped[RECORDS_TEXT_BYTES];
     (void)snprintf(
-        out, EFFECT_BYTES, "in %zu shard%s, %s record%s would be read again and %s skipped",
-        plan->count, plan->count == 1 ? "" : "s",
+        out, APP_EFFECT_BYTES, "in %zu %s%s, %s record%s would be read again and %s skipped",
+        plan->count, plan->is_of_group ? "partition" : "shard", plan->count == 1 ? "" : "s",
         records_text(plan->repeated, plan->is_upper_bound, repeated),
         plan->repeated == 1 ? "" : "s", records_text(plan->skipped, plan->is_upper_bound, skipped));
 }
@@ -72,17 +94,32 @@ static void write_records(struct json *json, const char *key, double records)
     }
 }
 
-static void add_move_row(const struct reset_move *move, bool is_upper_bound, struct json *json,
-                         struct table *table)
+static void write_planned(const struct reset_plan *plan, const struct weir_app_position *at,
+                          char out[APP_POSITION_BYTES])
 {
+    if (plan->is_of_group && at->type != WEIR_APP_AT_OFFSET) {
+        (void)snprintf(out, APP_POSITION_BYTES, "none");
+    } else {
+        app_position_text(at, out);
+    }
+}
+
+static void add_move_row(const struct reset_plan *plan, const struct reset_move *move,
+                         struct json *json, struct table *table)
+{
+    const bool is_upper_bound = plan->is_upper_bound;
     char from[APP_POSITION_BYTES], to[APP_POSITION_BYTES], records[RECORDS_TEXT_BYTES];
     char shard[WEIR_SHARD_ID_BYTES];
     weir_shard_id(move->shard, shard);
-    app_position_text(&move->from, from);
-    app_position_text(&move->to, to);
+    write_planned(plan, &move->from, from);
+    write_planned(plan, &move->to, to);
     json_object_begin(json, NULL);
     json_string(json, "stream", move->stream);
     json_string(json, "shard", shard);
+    if (plan->is_of_group) {
+        json_number(json, "partition", move->partition);
+        (void)snprintf(shard, sizeof(shard), "%u", move->partition);
+    }
     json_string(json, "old", from);
     json_string(json, "new", to);
     write_records(json, "repeated", move->more);
@@ -98,12 +135,11 @@ static void add_move_row(const struct reset_move *move, bool is_upper_bound, str
               records_text(move->more > 0 ? 0 : -move->more, is_upper_bound, records));
 }
 
-static int print_plan(const struct program *program, const char *name,
-                      const struct reset_plan *plan)
+int app_print_plan(const struct program *program, const char *name, const struct reset_plan *plan)
 {
-    static const char *const headings[] = {"STREAM", "SHARD",     "OLD",
-                                           "NEW",    ">REPEATED", ">SKIPPED"};
-    char effect[EFFECT_BYTES];
+    const char *const headings[] = {
+        "STREAM", plan->is_of_group ? "PARTITION" : "SHARD", "OLD", "NEW", ">REPEATED", ">SKIPPED"};
+    char effect[APP_EFFECT_BYTES];
     struct json json = {0};
     struct table table;
     table_init(&table, headings, sizeof(headings) / sizeof(*headings));
@@ -115,13 +151,13 @@ static int print_plan(const struct program *program, const char *name,
     json_bool(&json, "is_upper_bound", plan->is_upper_bound);
     json_array_begin(&json, "leases");
     for (size_t i = 0; i < plan->count; i++) {
-        add_move_row(&plan->moves[i], plan->is_upper_bound, &json, &table);
+        add_move_row(plan, &plan->moves[i], &json, &table);
     }
     json_array_end(&json);
     json_object_end(&json);
     int code = program_print_either(program, &json, &table);
     if (!program->json) {
-        write_effect(plan, effect);
+        app_write_effect(plan, effect);
         (void)printf("%s\n", effect);
     }
     return code;
@@ -135,19 +171,19 @@ static int review(struct program *program, const struct weir_app_request *reques
     AUTO(reset_plan_release) struct reset_plan plan = {0};
     const struct probe probe = app_probe(program);
     struct weir_error error;
-    char effect[EFFECT_BYTES] = "records may be read again or skipped";
+    char effect[APP_EFFECT_BYTES] = "records may be read again or skipped";
     *out_proceeds = !is_dry_run(program) && !program_asks(program);
     if (*out_proceeds) {
         return EXIT_CODE_OK;
     }
     if (description_get(&probe, WEIR_APP_DESCRIBE, request->application, &d, &error) == WEIR_OK &&
         reset_plan_make(&probe, &d, request, &plan, &error) == WEIR_OK) {
-        write_effect(&plan, effect);
+        app_write_effect(&plan, effect);
     } else if (error.status != WEIR_DENIED || is_dry_run(program)) {
         return program_error(program, &error);
     }
     if (is_dry_run(program)) {
-        return print_plan(program, request->application, &plan);
+        return app_print_plan(program, request->application, &plan);
     }
     *out_proceeds = program_confirm(program, "Move the checkpoints of application %s (%s)?",
                                     request->application, effect);
@@ -292,21 +328,17 @@ int run_app_reset(struct program *program, const char *const *words)
     const struct probe probe = app_probe(program);
     struct weir_app_request request = {
         .action = WEIR_APP_RESET, .application = words[0], .stream = program->stream};
-    struct read_place place;
-    struct error bad;
+    struct read_place place = {0};
     struct weir_error error;
     uint32_t number;
-    const uint32_t *shard;
+    const uint32_t *shard = NULL;
     bool proceeds = false;
-    if (program->from == NULL) {
-        return program_fail(program, WEIR_INVALID,
-                            "app reset needs --from trim-horizon, latest or a time");
+    int code = app_take_place(program, &place);
+    code = code == EXIT_CODE_OK ? app_take_shard(program, &number, &shard) : code;
+    if (code != EXIT_CODE_OK || group_takes_command(program, words, app_group_reset, &code)) {
+        return code;
     }
-    if (place_read_in_shard(program->from, program->from_what, &place, &bad) != STATUS_OK) {
-        return program_fail(program, WEIR_INVALID, "--from: %s", bad.text);
-    }
-    int code = take_shard_option(program, &number, &shard);
-    code = code == EXIT_CODE_OK ? describe_for_reset(program, words[0], &place, &d) : code;
+    code = describe_for_reset(program, words[0], &place, &d);
     if (code == EXIT_CODE_OK && reset_aim(&probe, &d, place, shard, &request, &error) != WEIR_OK) {
         code = program_error(program, &error);
     }
@@ -457,9 +489,12 @@ int run_app_skip(struct program *program, const char *const *words)
     struct weir_read_record record = {0};
     struct weir_error error;
     uint32_t number;
-    const uint32_t *shard;
-    int code = take_shard_option(program, &number, &shard);
-    code = code == EXIT_CODE_OK ? app_describe(program, words[0], &d) : code;
+    const uint32_t *shard = NULL;
+    int code = app_take_shard(program, &number, &shard);
+    if (code != EXIT_CODE_OK || group_takes_command(program, words, app_group_skip, &code)) {
+        return code;
+    }
+    code = app_describe(program, words[0], &d);
     if (code != EXIT_CODE_OK) {
         return code;
     }
@@ -481,10 +516,14 @@ int run_app_remove_stream(struct program *program, const char *const *words)
     const struct weir_app_request request = {
         .action = WEIR_APP_REMOVE_STREAM, .application = words[0], .stream = words[1]};
     uint32_t count = 0;
+    int code = EXIT_CODE_OK;
+    if (group_takes_command(program, words, app_group_remove_stream, &code)) {
+        return code;
+    }
     if (is_dry_run(program)) {
         return review(program, &request, &(bool){false});
     }
-    int code = send_change(program, &request, &count);
+    code = send_change(program, &request, &count);
     return code == EXIT_CODE_OK && program->json
                ? app_print_changed(program, words[0], "shards_removed", count)
                : code;
@@ -493,19 +532,18 @@ int run_app_remove_stream(struct program *program, const char *const *words)
 int run_app_undo(struct program *program, const char *const *words)
 {
     struct weir_app_request request = {.action = WEIR_APP_UNDO, .application = words[0]};
-    struct read_place place;
-    struct error bad = {.text = "it must be a time, such as 1h or 14:00"};
+    struct read_place place = {0};
     uint32_t count = 0;
     bool proceeds = false;
+    int code = app_take_since(program, &place);
+    if (code != EXIT_CODE_OK || group_takes_command(program, words, app_group_undo, &code)) {
+        return code;
+    }
     if (program->from != NULL) {
-        if (place_read(program->from, program->from_what, &place, &bad) != STATUS_OK ||
-            place.from != WEIR_AT_TIMESTAMP) {
-            return program_fail(program, WEIR_INVALID, "--from: %s", bad.text);
-        }
         request.position.type = WEIR_APP_AT_TIMESTAMP;
         request.position.timestamp_ms = place.timestamp_ms;
     }
-    int code = review(program, &request, &proceeds);
+    code = review(program, &request, &proceeds);
     if (!proceeds) {
         return code;
     }

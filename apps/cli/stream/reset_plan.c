@@ -10,9 +10,8 @@
 
 #include "base/array.h"
 
-__attribute__((format(printf, 3, 4))) static enum weir_status reset_refuse(struct weir_error *error,
-                                                                           enum weir_status status,
-                                                                           const char *format, ...)
+enum weir_status reset_refuse(struct weir_error *error, enum weir_status status, const char *format,
+                              ...)
 {
     va_list arguments;
     va_start(arguments, format);

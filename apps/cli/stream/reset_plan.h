@@ -4,6 +4,10 @@
 #include "apps/cli/common/place.h"
 #include "apps/status/description.h"
 
+/* Sets *error, and returns the status. */
+enum weir_status reset_refuse(struct weir_error *error, enum weir_status status, const char *format,
+                              ...) __attribute__((format(printf, 3, 4)));
+
 /* Finds the lease that the options name. `stream` and `shard` may be NULL if that leaves one lease.
  * NOT_FOUND, INVALID. */
 WEIR_NODISCARD enum weir_status reset_find_lease(const struct description *d, const char *stream,
@@ -20,7 +24,7 @@ WEIR_NODISCARD enum weir_status reset_aim(const struct probe *probe, const struc
 
 struct reset_move {
     char stream[WEIR_APP_STREAM_BYTES];
-    uint32_t stream_id, shard;
+    uint32_t stream_id, shard, partition;
     struct weir_app_position from, to; /* SHARD_END also stands for no lease */
     double more; /* records to read afterwards, less those before; NAN: unknown */
 };
@@ -31,6 +35,8 @@ struct reset_plan {
     size_t count, capacity;
     double repeated, skipped; /* records; NAN: unknown */
     bool is_upper_bound;
+    bool is_of_group;                    /* the offsets are Kafka's, and LATEST stands for none */
+    struct weir_position skipped_record; /* of GROUP_SKIP */
 };
 void reset_plan_release(struct reset_plan *plan);
 
@@ -39,3 +45,25 @@ WEIR_NODISCARD enum weir_status reset_plan_make(const struct probe *probe,
                                                 const struct description *d,
                                                 const struct weir_app_request *request,
                                                 struct reset_plan *out, struct weir_error *error);
+
+/* ---- the same for a Kafka group ---- */
+
+/* The pointers may be NULL. */
+struct group_change {
+    enum { GROUP_RESET, GROUP_SKIP, GROUP_REMOVE, GROUP_UNDO } action;
+    const char *stream;
+    const uint32_t *shard, *partition;
+    struct read_place
+        place; /* RESET: where to, and an offset is Kafka's. UNDO: since when, or zeroed */
+};
+
+/* After OK the plan has at least one move. */
+WEIR_NODISCARD enum weir_status group_plan_make(const struct probe *probe,
+                                                const struct description *d,
+                                                const struct group_change *change,
+                                                struct reset_plan *out, struct weir_error *error);
+/* In one command. IN_USE: the group has members. */
+WEIR_NODISCARD enum weir_status group_plan_apply(const struct probe *probe,
+                                                 const struct description *d,
+                                                 const struct reset_plan *plan, bool removes,
+                                                 struct weir_error *error);

@@ -6,6 +6,7 @@
 #include <weir/identity.h>
 
 #include "apps/cli/common/text.h"
+#include "apps/status/group_name.h"
 #include "base/shard_metrics.h"
 #include "client/admin/stream_details.h"
 
@@ -69,6 +70,12 @@ struct settings_view settings_view_of(struct weir_client *client, const char *st
         if (weir_sizes_get(client, timeout_ms, &view.sizes, NULL) != WEIR_OK) {
             view.sizes = NULL;
         }
+        const struct probe probe = {.client = client, .timeout_ms = timeout_ms};
+        struct weir_error error;
+        if (groups_read(&probe, GROUP_ACTION(LIST_RECENT), "", &view.arena, &view.groups, &error) !=
+            WEIR_OK) {
+            view.groups = NULL;
+        }
     }
     weir_identity_free(identity);
     return view;
@@ -77,18 +84,39 @@ struct settings_view settings_view_of(struct weir_client *client, const char *st
 void settings_view_release(struct settings_view *view)
 {
     weir_sizes_free(view->sizes);
+    arena_release(&view->arena);
+}
+
+/* The name of a group from *at on that reads the stream, or NULL. */
+static const char *next_group(const struct settings_view *view, uint32_t stream, size_t *at)
+{
+    while (view->groups != NULL && *at < view->groups->n_positions) {
+        const Weir__KafkaPositions *positions = view->groups->positions[(*at)++];
+        for (size_t t = 0; t < positions->n_topics; t++) {
+            if (positions->topics[t]->stream_id == stream) {
+                return positions->group->name;
+            }
+        }
+    }
+    return NULL;
 }
 
 /* ---- text ---- */
 
-static void print_applications(const struct weir_stream *stream, const struct weir_sizes *sizes)
+static void print_applications(const struct weir_stream *stream, const struct settings_view *view)
 {
-    size_t shown = 0;
+    const struct weir_sizes *sizes = view->sizes;
+    size_t shown = 0, at = 0;
     (void)printf("read by    ");
     for (size_t i = 0; sizes != NULL && i < sizes->lag_count; i++) {
         if (sizes->lags[i].stream == stream->id) {
             (void)printf("%s%s", shown++ > 0 ? ", " : "", sizes->lags[i].application);
         }
+    }
+    for (const char *name; (name = next_group(view, stream->id, &at)) != NULL;) {
+        char label[GROUP_LABEL_BYTES];
+        group_label(name, label);
+        (void)printf("%s%s (Kafka)", shown++ > 0 ? ", " : "", label);
     }
     (void)puts(sizes == NULL ? "?" : shown == 0 ? "no application" : "");
 }
@@ -163,7 +191,7 @@ void stream_settings_print(const struct weir_stream *stream, struct settings_vie
         (void)printf("third copy the cluster's wait\n");
     }
     print_limits(a);
-    print_applications(stream, view.sizes);
+    print_applications(stream, &view);
     print_lists(a, view);
     (void)printf("created    %s\nmetadata   version %" PRIu64 "\n\n", created, stream->version);
 }
@@ -260,5 +288,13 @@ void stream_settings_write(struct json *json, const struct weir_stream *stream,
     }
     write_limits(json, a);
     write_applications(json, stream, view.sizes);
+    if (a->kafka != NULL && view.groups != NULL) {
+        size_t at = 0;
+        json_array_begin(json, "kafka_groups");
+        for (const char *name; (name = next_group(&view, stream->id, &at)) != NULL;) {
+            json_string(json, NULL, name);
+        }
+        json_array_end(json);
+    }
     write_lists(json, a, view);
 }

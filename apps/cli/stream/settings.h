@@ -4,12 +4,15 @@
 #include <weir/admin.h>
 #include <weir/monitor.h>
 
+#include "apps/status/groups.h"
 #include "base/json.h"
 
 /* What has a permission of its own. */
 struct settings_view {
     bool tags, consumers;
     struct weir_sizes *sizes; /* for the applications that the caller may see; NULL: unknown */
+    const Weir__KafkaGroupReply *groups; /* the same for recent Kafka groups; in the arena */
+    struct arena arena;
 };
 /* Asks the cluster. Without an answer, none of it is shown. */
 struct settings_view settings_view_of(struct weir_client *client, const char *stream,

@@ -2,7 +2,7 @@
 #include "apps/cli/stream/reset_plan.h"
 #include "apps/console/api/shared.h"
 #include "apps/console/records/reading.h"
-#include "apps/status/description.h"
+#include "apps/status/groups.h"
 #include "base/minmax.h"
 
 enum {
@@ -41,14 +41,21 @@ static double slope(const struct series *series, uint64_t step)
            (double)(back * SERIES_STEP_MS);
 }
 
+/* Flink and its like read a topic without joining their group. */
+static double workers_of(const struct weir_app *app, bool is_group)
+{
+    return is_group && app->workers == 0 && app->unowned < app->leases ? UNKNOWN
+                                                                       : (double)app->workers;
+}
+
 /* The collector's ages are lower bounds. `left_ms` is from records that were read, or UNKNOWN. */
 static double loses_records_in_ms(const struct view *view, const struct tracked_app *app,
                                   const double *figures, double left_ms)
 {
     double aging =
-        app->app.workers == 0 ? 1 : slope(&app->lag_ms, view->collector->lag_step) / 1000;
+        figures[WORKERS] == 0 ? 1 : slope(&app->lag_ms, view->collector->lag_step) / 1000;
     bool falls_behind =
-        app->app.workers == 0 || (figures[TREND] >= 0 && figures[LAG_MS] > FALLING_BEHIND_MS);
+        figures[WORKERS] == 0 || (figures[TREND] >= 0 && figures[LAG_MS] > FALLING_BEHIND_MS);
     for (size_t i = 0; i < app->lag_count; i++) {
         const struct seen_stream *seen = view_stream(view, app->lags[i].stream);
         if (seen != NULL && app->lags[i].records > 0) {
@@ -56,8 +63,9 @@ static double loses_records_in_ms(const struct view *view, const struct tracked_
                                                 (double)app->lags[i].ms));
         }
     }
-    return falls_behind && aging > 0 && figures[LAG_RECORDS] > 0 ? round(left_ms / fmin(aging, 1))
-                                                                 : UNKNOWN;
+    return falls_behind && !tracked_app_is_short_lived(app) && aging > 0 && figures[LAG_RECORDS] > 0
+               ? round(left_ms / fmin(aging, 1))
+               : UNKNOWN;
 }
 
 static struct list_row row_of(const struct view *view, const char *name,
@@ -73,13 +81,13 @@ static struct list_row row_of(const struct view *view, const char *name,
     if (consumer->fan_out != NULL) {
         figures[LAG_MS] = figure_if(consumer->fan_out->reading, consumer->fan_out->ms);
     } else if (app != NULL && app->entry.seen == step) {
-        figures[WORKERS] = app->app.workers;
+        figures[WORKERS] = workers_of(&app->app, app->group != NULL);
         figures[UNOWNED] = app->app.unowned;
         figures[LAG_MS] = series_get(&app->lag_ms, step);
         figures[LAG_RECORDS] = app->records;
         figures[UPPER_BOUND] = app->lag_is_upper_bound;
         figures[TREND] = slope(&app->lag_records, step);
-        if (figures[TREND] < 0 && figures[LAG_RECORDS] > 0 && app->app.workers > 0) {
+        if (figures[TREND] < 0 && figures[LAG_RECORDS] > 0 && figures[WORKERS] != 0) {
             figures[CAUGHT_UP] = round(figures[LAG_RECORDS] / -figures[TREND] * 1000);
         }
         figures[LOSES] = loses_records_in_ms(view, app, figures, UNKNOWN);
@@ -93,7 +101,11 @@ static void write_members(const struct view *view, const struct list_row *row, s
     const struct tracked_app *app = consumer->app;
     row_write(row, columns, json);
     json_bool(json, "lag_is_upper_bound", row->figures[UPPER_BOUND] > 0);
-    json_string(json, "kind", app == NULL ? "fan-out" : app->is_kcl ? "kcl" : "weir");
+    json_string(json, "kind",
+                app == NULL          ? "fan-out"
+                : app->group != NULL ? "kafka"
+                : app->is_kcl        ? "kcl"
+                                     : "weir");
     json_nonempty(json, "library", app != NULL && app->is_kcl ? app->kind : NULL);
     json_bool_if(json, "reading", consumer->fan_out != NULL, !isnan(row->figures[LAG_MS]));
     json_array_begin(json, "streams");
@@ -134,7 +146,7 @@ static struct list_row *list_rows(struct call *call, const struct view *view, si
     for (size_t i = 0; i < view->app_count; i++) {
         if (stream == NULL || reads(view, view->apps[i], stream)) {
             consumers[count].app = view->apps[i];
-            rows[count] = row_of(view, view->apps[i]->app.name, &consumers[count]);
+            rows[count] = row_of(view, tracked_app_name(view->apps[i]), &consumers[count]);
             count++;
         }
     }
@@ -181,17 +193,23 @@ void handle_apps(struct call *call)
 static bool describe(struct call *call, struct description *d)
 {
     const struct probe probe = {.client = call->client, .until_ms = call->deadline_ms};
-    bool is_kcl = bytes_are(params_bytes(&call->params, "kind"), "kcl");
+    const struct bytes kind = params_bytes(&call->params, "kind");
+    const char *name = params_text(&call->params, "app");
+    const enum weir_app_action action =
+        bytes_are(kind, "kcl") ? WEIR_APP_DESCRIBE_KCL : WEIR_APP_DESCRIBE;
     if (!call_require_controller(call) ||
-        !call_ok(call, description_get(&probe, is_kcl ? WEIR_APP_DESCRIBE_KCL : WEIR_APP_DESCRIBE,
-                                       params_text(&call->params, "app"), d, &call->error))) {
+        !call_ok(call, bytes_are(kind, "kafka")
+                           ? description_of_group(&probe, name, d, &call->error)
+                           : description_get(&probe, action, name, d, &call->error))) {
         return false;
     }
     /* The age of a lag takes a read, and a page that is open must not fill the log with denials. */
-    bool may_read = d->lease_count > 0 && call_may(call, ACCESS_kinesis_GetRecords, "stream",
-                                                   d->leases[0].stream) == WEIR_OK;
-    lags_work_out(&probe, d->leases, d->lease_count, d->time_ms,
-                  may_read ? LAG_ALL_AGES : LAG_NO_AGES, d->lags);
+    bool may_read =
+        d->lease_count > 0 &&
+        call_may(call,
+                 d->group != NULL ? ACCESS_kinesis_GetShardIterator : ACCESS_kinesis_GetRecords,
+                 "stream", d->leases[0].stream) == WEIR_OK;
+    description_work_out_lags(&probe, d, may_read ? LAG_ALL_AGES : LAG_NO_AGES);
     return true;
 }
 
@@ -199,7 +217,7 @@ static void write_workers(const struct description *d, struct json *json)
 {
     json_array_begin(json, "worker_list");
     for (size_t i = 0; i < d->worker_count; i++) {
-        app_worker_write(&d->workers[i], json);
+        description_write_worker(d, i, json);
     }
     json_array_end(json);
 }
@@ -210,11 +228,12 @@ static void write_lease(const struct view *view, const struct description *d, si
     const struct weir_app_lease *lease = &d->leases[at];
     const struct lag *lag = &d->lags[at];
     char position[LEASE_POSITION_BYTES];
-    lease_position_text(&lease->checkpoint, lag, position);
+    description_checkpoint_text(d, at, true, position);
     json_object_begin(json, NULL);
     json_nonempty(json, "stream",
                   view_stream(view, lease->stream_id) == NULL ? NULL : lease->stream);
     json_number(json, "shard", lease->shard);
+    json_figure(json, "partition", d->group != NULL ? (double)d->partitions[at] : UNKNOWN);
     json_nonempty(json, "owner", lease->owner);
     json_string(json, "checkpoint", position);
     json_figure(json, "offset",
@@ -232,15 +251,22 @@ void handle_app(struct call *call)
 {
     AUTO(description_release) struct description d = {0};
     AUTO(view_close) struct view view = {0};
-    double records = 0, upper_bounds = 0, age_ms = 0, left_ms = UNKNOWN;
     if (!describe(call, &d) || !view_open(&view, call)) {
         return;
     }
+    const double none = d.group != NULL && d.lease_count == 0 ? UNKNOWN : 0;
+    double records = none, upper_bounds = 0, age_ms = none, left_ms = UNKNOWN;
     json_number(&call->json, "created_ms", d.app.created_ms);
+    json_nonempty(&call->json, "state",
+                  d.group != NULL ? kafka_group_state_name(d.group->group->state) : NULL);
     write_workers(&d, &call->json);
     json_array_begin(&call->json, "leases");
     for (size_t i = 0; i < d.lease_count; i++) {
         write_lease(&view, &d, i, &call->json);
+        if (d.group != NULL && d.group->is_known &&
+            d.leases[i].checkpoint.type != WEIR_APP_AT_OFFSET) {
+            continue; /* a partition without an offset has no lag */
+        }
         records += figure_if(d.lags[i].records_known, d.lags[i].records);
         upper_bounds += d.lags[i].is_upper_bound;
         age_ms = d.lags[i].known && !isnan(age_ms) ? fmax(age_ms, (double)d.lags[i].ms) : UNKNOWN;
@@ -251,11 +277,13 @@ void handle_app(struct call *call)
     json_array_end(&call->json);
 
     /* The totals agree with the leases where these are known; else they are the collector's. */
-    const struct tracked_app *app = view_app(&view, d.app.name, d.is_kcl),
-                             untracked = {.is_kcl = d.is_kcl};
+    const struct tracked_app *app =
+                                 view_app(&view, d.group != NULL ? group_key(description_name(&d))
+                                                                 : app_key(d.app.name, d.is_kcl)),
+                             untracked = {.is_kcl = d.is_kcl, .group = d.group};
     const struct consumer consumer = {.app = app == NULL ? &untracked : app};
-    struct list_row row = row_of(&view, d.app.name, &consumer);
-    row.figures[WORKERS] = d.app.workers;
+    struct list_row row = row_of(&view, description_name(&d), &consumer);
+    row.figures[WORKERS] = workers_of(&d.app, d.group != NULL);
     row.figures[UNOWNED] = d.app.unowned;
     row.figures[LAG_RECORDS] = isnan(records) ? row.figures[LAG_RECORDS] : records;
     row.figures[UPPER_BOUND] = isnan(records) ? row.figures[UPPER_BOUND] : upper_bounds;
@@ -279,6 +307,8 @@ void handle_reset_preview(struct call *call)
                                        .stream = stream};
     uint64_t number = params_number(&call->params, "shard", UINT64_MAX);
     const uint32_t shard = (uint32_t)min_u64(number, UINT32_MAX);
+    const uint64_t index = params_number(&call->params, "partition", UINT64_MAX);
+    const uint32_t partition = (uint32_t)min_u64(index, UINT32_MAX);
     struct read_place place;
     struct error error;
     if (place_read_in_shard(params_text(&call->params, "from"), NULL, &place, &error) !=
@@ -286,10 +316,20 @@ void handle_reset_preview(struct call *call)
         call_fail(call, FAULT_INVALID, "from: %s", error.text);
         return;
     }
-    if (!describe(call, &d) ||
-        !call_ok(call, reset_aim(&probe, &d, place, number == UINT64_MAX ? NULL : &shard, &request,
-                                 &call->error)) ||
-        !call_ok(call, reset_plan_make(&probe, &d, &request, &plan, &call->error))) {
+    const struct group_change change = {.action = GROUP_RESET,
+                                        .stream = stream,
+                                        .shard = number == UINT64_MAX ? NULL : &shard,
+                                        .partition = index == UINT64_MAX ? NULL : &partition,
+                                        .place = place};
+    if (!describe(call, &d)) {
+        return;
+    }
+    bool is_planned =
+        d.group != NULL
+            ? call_ok(call, group_plan_make(&probe, &d, &change, &plan, &call->error))
+            : call_ok(call, reset_aim(&probe, &d, place, change.shard, &request, &call->error)) &&
+                  call_ok(call, reset_plan_make(&probe, &d, &request, &plan, &call->error));
+    if (!is_planned) {
         return;
     }
     json_number(&call->json, "shards", plan.count);

@@ -44,7 +44,8 @@ static void offer_collected(struct results *results)
         offer(results, "stream", view.streams[i].stream->name);
     }
     for (size_t i = 0; i < view.app_count; i++) {
-        offer(results, "app", view.apps[i]->app.name);
+        offer(results, view.apps[i]->group != NULL ? "group" : "app",
+              tracked_app_name(view.apps[i]));
     }
     for (size_t i = 0; results->call->session->sees_cluster && i < processes->count; i++) {
         offer(results, i < processes->cluster->controller_count ? "controller" : "broker",

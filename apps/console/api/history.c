@@ -56,7 +56,9 @@ static void write_recent_totals(struct call *call, const struct view *view)
         lag_ms[i] = UNKNOWN;
     }
     for (size_t i = 0; i < view->app_count; i++) {
-        raise_to(lag_ms, &view->apps[i]->lag_ms, first_step(c));
+        if (!tracked_app_is_short_lived(view->apps[i])) {
+            raise_to(lag_ms, &view->apps[i]->lag_ms, first_step(c));
+        }
     }
     for (size_t i = 0; i < view->stream_count; i++) {
         if (view->streams[i].tracked != NULL) {
@@ -71,7 +73,7 @@ static void write_recent_totals(struct call *call, const struct view *view)
 }
 
 /* What is unknown, new or hidden from the user has series of nulls. */
-static void write_recent(struct call *call, const struct weir_history_query *query)
+static void write_recent(struct call *call, const struct weir_history_query *query, bool is_group)
 {
     AUTO(view_close) struct view view = {0};
     const struct collector *c = call->collector;
@@ -83,7 +85,9 @@ static void write_recent(struct call *call, const struct weir_history_query *que
     json_number(json, "step_ms", SERIES_STEP_MS);
     json_object_begin(json, "series");
     if (query->application != NULL) {
-        const struct tracked_app *app = view_app(&view, query->application, query->is_kcl);
+        const struct tracked_app *app =
+            view_app(&view, is_group ? group_key(query->application)
+                                     : app_key(query->application, query->is_kcl));
         write_series(call, "lag_ms", app == NULL ? NULL : &app->lag_ms);
         write_series(call, "lag_records", app == NULL ? NULL : &app->lag_records);
     } else if (query->stream != NULL) {
@@ -132,12 +136,12 @@ static void write_stored_series(struct call *call, const struct weir_history *hi
     json_array_end(&call->json);
 }
 
-static void write_stored(struct call *call, const struct weir_history_query *query)
+static void write_stored(struct call *call, const struct weir_history_query *query, bool is_group)
 {
     struct weir_history *history = NULL;
     struct json *json = &call->json;
-    if (!call_ok(call, weir_history_get(call->client, query, call_left_ms(call), &history,
-                                        &call->error))) {
+    if (!call_ok(call, (is_group ? admin_group_history : weir_history_get)(
+                           call->client, query, call_left_ms(call), &history, &call->error))) {
         return;
     }
     json_number(json, "from_ms", history->count > 0 ? history->points[0].time_ms : query->from_ms);
@@ -197,7 +201,7 @@ void handle_history(struct call *call)
 {
     struct bytes name = params_bytes(&call->params, "of"), kind = bytes_split(&name, '/');
     struct bytes range = params_bytes(&call->params, "range");
-    bool is_day = bytes_are(range, "24h");
+    bool is_day = bytes_are(range, "24h"), is_group = bytes_are(kind, "kafka");
     struct weir_history_query query = {.is_kcl = bytes_are(kind, "kcl"),
                                        .step_minutes = is_day ? 15 : 1};
     /* One step less, because the current one is kept too. */
@@ -216,12 +220,13 @@ void handle_history(struct call *call)
     }
     if (name.size > 0 && bytes_are(kind, "stream")) {
         query.stream = (const char *)name.data;
-    } else if (name.size > 0 && (query.is_kcl || bytes_are(kind, "app"))) {
+    } else if (name.size > 0 && (query.is_kcl || is_group || bytes_are(kind, "app"))) {
         query.application = (const char *)name.data;
     } else if (name.size > 0 || !bytes_are(kind, "cluster")) {
-        call_fail(call, FAULT_INVALID,
-                  "of must be cluster, stream/NAME, app/NAME, kcl/NAME, queue/NAME or topic/NAME");
+        call_fail(
+            call, FAULT_INVALID,
+            "of must be cluster, stream/NAME, app/NAME, kcl/NAME, kafka/NAME, queue/NAME or topic/NAME");
         return;
     }
-    (is_stored ? write_stored : write_recent)(call, &query);
+    (is_stored ? write_stored : write_recent)(call, &query, is_group);
 }

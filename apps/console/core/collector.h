@@ -8,6 +8,7 @@
 #include <stdatomic.h>
 
 #include "apps/console/core/lock.h"
+#include "apps/status/groups.h"
 #include "apps/status/health.h"
 #include "apps/status/meter.h"
 #include "apps/status/series.h"
@@ -50,11 +51,12 @@ struct tracked_stream {
 };
 
 struct tracked_app {
-    struct tracked entry; /* by app_key() */
+    struct tracked entry; /* by app_key() or group_key() */
     struct weir_app app;
+    const Weir__KafkaPositions *group; /* in collector.groups; NULL for an application */
     char kind[WEIR_APP_KIND_BYTES];
     bool is_kcl;
-    const struct weir_lag *lags; /* in collector.sizes */
+    const struct weir_lag *lags; /* in collector.sizes or collector.groups */
     bool lag_is_upper_bound;
     size_t lag_count;
     double records; /* their exact sum, or NAN */
@@ -98,6 +100,7 @@ struct collector {
     uint64_t metadata_version;
     struct meter meter;
     struct weir_sizes *sizes;
+    struct arena groups;
     struct weir_fan_out_lags *fan_out; /* or NULL */
     struct idmap streams, apps, brokers;
     struct series rates[RATES], commit_p99_ms;
@@ -130,6 +133,19 @@ static inline bool app_is_delivery(const char *name)
 }
 
 uint64_t app_key(const char *name, bool is_kcl);
+uint64_t group_key(const char *name);
+
+static inline const char *tracked_app_name(const struct tracked_app *app)
+{
+    return app->group != NULL ? app->group->group->name : app->app.name;
+}
+
+/* A Kafka group that health ignores. Its lag is not that of a stream or of the cluster. */
+static inline bool tracked_app_is_short_lived(const struct tracked_app *app)
+{
+    return app->group != NULL && !app->group->is_watched;
+}
+
 uint32_t stream_open_shards(const struct weir_stream *stream);
 
 /* The tracked_stream, tracked_app or tracked_broker with this key, or NULL. */

@@ -22,6 +22,11 @@ uint64_t app_key(const char *name, bool is_kcl)
     return hash_key_of_partition_key(bytes_of_string(name)).low << 1 | is_kcl;
 }
 
+uint64_t group_key(const char *name)
+{
+    return ~app_key(name, false);
+}
+
 uint32_t stream_open_shards(const struct weir_stream *stream)
 {
     uint32_t count = 0;
@@ -73,6 +78,7 @@ void figures_release(struct collector *c)
     forget_unseen(&c->brokers, 0, free);
     meter_release(&c->meter);
     weir_sizes_free(c->sizes);
+    arena_release(&c->groups);
     weir_fan_out_lags_free(c->fan_out);
 }
 
@@ -268,9 +274,36 @@ void figures_take_metrics(struct collector *c, uint64_t since)
 
 /* ---- sizes and lags ---- */
 
-static void take_apps(struct collector *c, const struct weir_apps *apps)
+/* Returns its part of apps_generation. */
+static uint64_t take_group(struct collector *c, const Weir__KafkaPositions *group)
+{
+    const char *name = group->group->name;
+    struct tracked_app *app = track(&c->apps, group_key(name), sizeof(*app), c->step);
+    struct weir_lag *lags = arena_take(&c->groups, (group->n_topics + 1) * sizeof(*lags));
+    if (app == NULL) {
+        return 0;
+    }
+    app->app = group_as_app(group);
+    app->group = group;
+    app->lags = lags;
+    app->lag_count = 0;
+    for (size_t t = 0; lags != NULL && t < group->n_topics; t++) {
+        const Weir__KafkaPositions__Topic *topic = group->topics[t];
+        if (topic->has_offsets) {
+            lags[app->lag_count++] = (struct weir_lag){
+                name, false, topic->stream_id, topic->is_known, topic->records, topic->ms};
+        }
+    }
+    return app->entry.node.key;
+}
+
+static void take_apps(struct collector *c, const struct weir_apps *apps,
+                      const Weir__KafkaGroupReply *groups)
 {
     uint64_t generation = 0;
+    for (size_t i = 0; i < groups->n_positions; i++) {
+        generation ^= take_group(c, groups->positions[i]);
+    }
     for (size_t i = 0; i < apps->app_count; i++) {
         bool is_kcl = app_kind_is_kcl(apps->kinds[i]);
         struct tracked_app *app =
@@ -361,10 +394,16 @@ void figures_collect_lags(struct collector *c)
     const struct weir_app_request list = {.action = WEIR_APP_LIST};
     struct weir_apps *apps = NULL;
     struct weir_sizes *sizes = NULL;
+    AUTO(arena_release) struct arena arena = {0};
+    const struct probe probe = {.client = c->options.client, .timeout_ms = COLLECT_MS};
+    const Weir__KafkaGroupReply *groups = NULL;
+    struct weir_error error;
     collect_fan_out(c);
-    bool is_known = c->has_controller &&
-                    weir_app(c->options.client, &list, COLLECT_MS, &apps, NULL) == WEIR_OK &&
-                    weir_sizes_get(c->options.client, COLLECT_MS, &sizes, NULL) == WEIR_OK;
+    bool is_known =
+        c->has_controller &&
+        weir_app(c->options.client, &list, COLLECT_MS, &apps, NULL) == WEIR_OK &&
+        groups_read(&probe, GROUP_ACTION(LIST_RECENT), "", &arena, &groups, &error) == WEIR_OK &&
+        weir_sizes_get(c->options.client, COLLECT_MS, &sizes, NULL) == WEIR_OK;
     LOCKED(&c->lock);
     IDMAP_FOR_EACH (node, &c->streams) {
         ((struct tracked_stream *)node)->size.known = false;
@@ -372,7 +411,10 @@ void figures_collect_lags(struct collector *c)
     if (is_known) {
         weir_sizes_free(c->sizes);
         c->sizes = sizes;
-        take_apps(c, apps);
+        arena_release(&c->groups);
+        c->groups = arena;
+        arena = (struct arena){0};
+        take_apps(c, apps, groups);
         IDMAP_FOR_EACH (node, &c->apps) {
             note_lag(c, (struct tracked_app *)node);
         }

@@ -111,6 +111,7 @@ void user_session_free(struct user_session *session)
     weir_client_close(session->client);
     weir_identity_free(session->identity);
     weir_sizes_free(session->rights.apps);
+    free(session->rights.groups);
     meter_release(&session->shards.meter);
     weir_traffic_free(session->shards.sample);
     weir_traffic_free(session->shards.previous);

@@ -58,6 +58,8 @@ struct user_session {
         pthread_mutex_t lock;
         uint64_t verified_ms, apps_ms, apps_generation;
         struct weir_sizes *apps; /* names the applications that the user can see */
+        uint64_t *groups;        /* the same for Kafka's, by group_key() */
+        size_t group_count;
         uint64_t flows_ms;
         struct flow_findings flows;
     } rights;

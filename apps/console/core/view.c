@@ -4,7 +4,29 @@
 
 enum { APPS_EVERY_MS = 10000 };
 
-/* The keys of the applications that the cluster shows to the user. Free them. NULL: out of memory. */
+/* With the session's lock. After a failure, what it had stays. */
+static void refresh_groups(struct call *call)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    const struct probe probe = {.client = call->client, .until_ms = call->deadline_ms};
+    const Weir__KafkaGroupReply *reply = NULL;
+    struct weir_error error;
+    uint64_t *keys =
+        groups_read(&probe, GROUP_ACTION(LIST_RECENT), "", &arena, &reply, &error) == WEIR_OK
+            ? calloc(reply->n_positions + 1, sizeof(*keys))
+            : NULL;
+    if (keys == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < reply->n_positions; i++) {
+        keys[i] = group_key(reply->positions[i]->group->name);
+    }
+    free(call->session->rights.groups);
+    call->session->rights.groups = keys;
+    call->session->rights.group_count = reply->n_positions;
+}
+
+/* The keys of the applications and groups that the cluster shows to the user. Free them. NULL: out of memory. */
 static uint64_t *list_apps(struct call *call, size_t *out_count)
 {
     struct user_session *session = call->session;
@@ -19,14 +41,17 @@ static uint64_t *list_apps(struct call *call, size_t *out_count)
             weir_sizes_free(session->rights.apps);
             session->rights.apps = sizes;
         }
+        refresh_groups(call);
         session->rights.apps_generation = generation;
         session->rights.apps_ms = now_ms;
     }
     sizes = session->rights.apps;
-    *out_count = sizes == NULL ? 0 : sizes->lag_count;
+    const size_t lag_count = sizes == NULL ? 0 : sizes->lag_count;
+    *out_count = lag_count + session->rights.group_count;
     uint64_t *keys = calloc(*out_count + 1, sizeof(*keys));
     for (size_t i = 0; keys != NULL && i < *out_count; i++) {
-        keys[i] = app_key(sizes->lags[i].application, sizes->lags[i].is_kcl);
+        keys[i] = i < lag_count ? app_key(sizes->lags[i].application, sizes->lags[i].is_kcl)
+                                : session->rights.groups[i - lag_count];
     }
     return keys;
 }
@@ -107,7 +132,8 @@ static void add_streams(struct view *view, const bool *shows_consumers)
 /* An application is left out if the user sees none of its streams. */
 static void add_app(struct view *view, const struct tracked_app *app)
 {
-    if (app_is_delivery(app->app.name) || stream_is_internal(app->app.name)) {
+    if (app->group == NULL &&
+        (app_is_delivery(app->app.name) || stream_is_internal(app->app.name))) {
         return;
     }
     bool is_current = app->entry.seen == view->collector->lag_step, is_seen = app->lag_count == 0;
@@ -118,6 +144,10 @@ static void add_app(struct view *view, const struct tracked_app *app)
             continue;
         }
         is_seen = true;
+        if (tracked_app_is_short_lived(app)) {
+            stream->consumers++;
+            continue;
+        }
         add_consumer(stream, app->app.name,
                      figure_if(is_current && collector_knows_lag(view->collector, lag), lag->ms));
     }
@@ -151,14 +181,15 @@ bool view_open(struct view *view, struct call *call)
     IDMAP_FOR_EACH (node, &c->apps) {
         const struct tracked_app *app = (const struct tracked_app *)node;
         /* The cluster lists none without leases, and none at all without a controller. */
-        if (view->sees_all_apps &&
+        if (view->sees_all_apps && app->group == NULL &&
             (app->lag_count == 0 || (key_count == 0 && !c->has_controller))) {
             add_app(view, app);
         }
     }
     for (size_t i = 0; i < key_count; i++) {
         const struct tracked_app *app = tracked_find(&c->apps, keys[i]);
-        if (app != NULL && app->lag_count > 0 && (i == 0 || keys[i] != keys[i - 1])) {
+        if (app != NULL && (app->lag_count > 0 || app->group != NULL) &&
+            (i == 0 || keys[i] != keys[i - 1])) {
             add_app(view, app);
         }
     }
@@ -183,10 +214,10 @@ struct seen_stream *view_stream(const struct view *view, uint32_t id)
                                                                          : NULL;
 }
 
-const struct tracked_app *view_app(const struct view *view, const char *name, bool is_kcl)
+const struct tracked_app *view_app(const struct view *view, uint64_t key)
 {
     for (size_t i = 0; i < view->app_count; i++) {
-        if (view->apps[i]->is_kcl == is_kcl && strcmp(view->apps[i]->app.name, name) == 0) {
+        if (view->apps[i]->entry.node.key == key) {
             return view->apps[i];
         }
     }

@@ -32,4 +32,4 @@ void view_close(struct view *view);
 
 /* NULL: the user cannot see it. */
 struct seen_stream *view_stream(const struct view *view, uint32_t id);
-const struct tracked_app *view_app(const struct view *view, const char *name, bool is_kcl);
+const struct tracked_app *view_app(const struct view *view, uint64_t key);

@@ -7,11 +7,14 @@
 #include "base/gaps.h"
 #include "base/idmap.h"
 
+enum { LAG_JUMP_BITS = 40 }; /* a forced recovery skips 2^40 ordinals */
+
 struct row {
     struct idmap_node node;
     struct lag_shard shard;
     uint64_t *gaps; /* what shard.gaps points to */
     struct arrivals arrivals;
+    struct arrivals *ordinals; /* the same by ordinal; NULL unless it has any */
 };
 
 struct lag {
@@ -34,6 +37,7 @@ void lag_forget(struct lag *lag, uint64_t shard)
     if (row != NULL) {
         idmap_remove(&lag->rows, &row->node);
         free(row->gaps);
+        free(row->ordinals);
         free(row);
     }
 }
@@ -51,6 +55,7 @@ void lag_clear(struct lag *lag)
 {
     IDMAP_FOR_EACH (node, &lag->rows) {
         free(((struct row *)node)->gaps);
+        free(((struct row *)node)->ordinals);
     }
     idmap_free_nodes(&lag->rows);
 }
@@ -98,7 +103,34 @@ enum status lag_report(struct lag *lag, const struct lag_shard *shard)
     row->shard.gaps = gaps;
     row->shard.gap_values = values;
     arrivals_add(&row->arrivals, shard->end, shard->written_ms);
+    if (shard->has_ordinals && row->ordinals == NULL) {
+        row->ordinals = calloc(1, sizeof(*row->ordinals));
+    }
+    if (shard->has_ordinals && row->ordinals != NULL) {
+        arrivals_add(row->ordinals, shard->next_ordinal, shard->written_ms);
+    }
     return STATUS_OK;
+}
+
+/* If 10 stored records follow a moment, and the shard has 500 ordinals in 100 stored records, it is
+ * taken to be 50 ordinals before the end. A recovery's jump spoils that, so then nothing is inferred. */
+static void infer_ordinals(struct row *row, const struct arrivals *reported)
+{
+    const struct lag_shard *shard = &row->shard;
+    const uint64_t ordinals = shard->next_ordinal - shard->first_ordinal;
+    if (row->ordinals == NULL || !shard->has_ordinals || shard->records == 0 ||
+        ordinals >> LAG_JUMP_BITS != 0) {
+        return;
+    }
+    double each = ordinals > shard->records ? (double)ordinals / (double)shard->records : 1;
+    struct arrivals inferred = {0};
+    for (size_t i = 0; i < reported->count; i++) {
+        double later = each * (double)lag_behind_records(shard, reported->moment[i].end);
+        if (later < (double)ordinals) {
+            arrivals_add(&inferred, shard->next_ordinal - (uint64_t)later, reported->moment[i].ms);
+        }
+    }
+    arrivals_merge(row->ordinals, &inferred);
 }
 
 void lag_report_arrivals(struct lag *lag, uint64_t shard, const uint64_t *values, size_t count)
@@ -113,6 +145,7 @@ void lag_report_arrivals(struct lag *lag, uint64_t shard, const uint64_t *values
                      values[i + 1]);
     }
     arrivals_merge(&row->arrivals, &reported);
+    infer_ordinals(row, &reported);
 }
 
 const struct lag_shard *lag_find(const struct lag *lag, uint64_t shard)
@@ -135,15 +168,27 @@ bool lag_is_upper_bound(const struct lag_shard *shard, uint64_t offset, bool is_
                                                     shard->local_start));
 }
 
-uint64_t lag_behind_ms(const struct lag *lag, uint64_t shard, uint64_t offset, uint64_t now_ms)
+static uint64_t waited_ms(const struct arrivals *arrivals, uint64_t position, uint64_t now_ms)
 {
-    const struct row *row = find(lag, shard);
-    for (size_t i = 0; row != NULL && i < row->arrivals.count; i++) {
-        if (row->arrivals.moment[i].end > offset) {
-            return now_ms > row->arrivals.moment[i].ms ? now_ms - row->arrivals.moment[i].ms : 0;
+    for (size_t i = 0; arrivals != NULL && i < arrivals->count; i++) {
+        if (arrivals->moment[i].end > position) {
+            return now_ms > arrivals->moment[i].ms ? now_ms - arrivals->moment[i].ms : 0;
         }
     }
     return 0;
+}
+
+uint64_t lag_behind_ms(const struct lag *lag, uint64_t shard, uint64_t offset, uint64_t now_ms)
+{
+    const struct row *row = find(lag, shard);
+    return waited_ms(row == NULL ? NULL : &row->arrivals, offset, now_ms);
+}
+
+uint64_t lag_ordinal_behind_ms(const struct lag *lag, uint64_t shard, uint64_t ordinal,
+                               uint64_t now_ms)
+{
+    const struct row *row = find(lag, shard);
+    return waited_ms(row == NULL ? NULL : row->ordinals, ordinal, now_ms);
 }
 
 uint64_t lag_offset_at(const struct lag *lag, uint64_t shard, uint64_t time_ms)

@@ -21,6 +21,8 @@ struct lag_shard {
     size_t gap_values;
     uint64_t local_start; /* offsets below it may be unlisted gaps: gaps_listed_from() */
     uint64_t reported_ms; /* by any clock: it is only stored */
+    bool has_ordinals;    /* it is a partition of a Kafka topic, with these offsets of Kafka's: */
+    uint64_t first_ordinal, next_ordinal;
 };
 
 struct lag;
@@ -47,6 +49,11 @@ bool lag_is_upper_bound(const struct lag_shard *shard, uint64_t offset, bool is_
 /* For how long the record at `offset` has waited at `now_ms` at least; 0: there is none yet, or
  * nothing is known of it. */
 uint64_t lag_behind_ms(const struct lag *lag, uint64_t shard, uint64_t offset, uint64_t now_ms);
+
+/* The same for the record with this ordinal. Of the moments that a leader has told, the ordinals are
+ * inferred, which is exact unless KPL has aggregated records. */
+uint64_t lag_ordinal_behind_ms(const struct lag *lag, uint64_t shard, uint64_t ordinal,
+                               uint64_t now_ms);
 
 /* An offset below which all records arrived before `time_ms`: the highest that is known, or 0. */
 uint64_t lag_offset_at(const struct lag *lag, uint64_t shard, uint64_t time_ms);

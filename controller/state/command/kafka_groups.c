@@ -9,11 +9,12 @@
 
 #include "base/cleanup.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "controller/core/coordinator/mutant.h"
 #include "controller/state/command/attributes.h"
 #include "controller/state/command/internal.h"
 
-enum { KAFKA_HOUR_MS = 60 * 60 * 1000 };
+enum { KAFKA_HOUR_MS = 60 * 60 * 1000, KAFKA_USE_STEP_MS = 60 * 1000 };
 
 /* False: there is none, and *out is a new one. */
 static bool find_or_begin_group(struct db *db, const char *name, struct db_kafka_group *out)
@@ -21,7 +22,8 @@ static bool find_or_begin_group(struct db *db, const char *name, struct db_kafka
     if (db_kafka_group_get(db, name, out)) {
         return true;
     }
-    *out = (struct db_kafka_group){.emptied_ms = db_command_ms(db)};
+    const uint64_t now_ms = db_command_ms(db);
+    *out = (struct db_kafka_group){.emptied_ms = now_ms, .created_ms = now_ms, .used_ms = now_ms};
     (void)snprintf(out->name, sizeof(out->name), "%s", name);
     return false;
 }
@@ -58,6 +60,7 @@ static void store_group(struct db *db, const Weir__CmdKafkaGroups__Store *store,
     }
     group.state = (uint32_t)in->state;
     group.generation = in->generation;
+    group.used_ms = db_command_ms(db);
     group.emptied_ms = in->member_count == 0 ? db_command_ms(db) : group.emptied_ms;
     (void)snprintf(group.protocol_type, sizeof(group.protocol_type), "%s", in->protocol_type);
     (void)snprintf(group.protocol, sizeof(group.protocol), "%s", in->protocol);
@@ -75,6 +78,7 @@ struct committing {
     /* Of the stream that was looked up last: commits of one command often share it. */
     struct db_stream stream;
     Weir__StreamAttributes *attributes;
+    struct arena *arena;
 };
 
 static kafka_group_error judge_commit(struct committing *w, const Weir__KafkaCommit *in)
@@ -83,7 +87,8 @@ static kafka_group_error judge_commit(struct committing *w, const Weir__KafkaCom
     struct db_kafka_totals totals = db_kafka_totals(w->db);
     w->others_bytes = totals.offset_bytes - w->group.offset_bytes;
     if (in->generation < 0) {
-        return w->group.member_count > 0 && !COORDINATOR_MUTANT(OUTSIDER_COMMITS)
+        /* Offsets are removed under members only if none of them reads the topic. */
+        return w->group.member_count > 0 && !in->removes && !COORDINATOR_MUTANT(OUTSIDER_COMMITS)
                    ? GROUP_ERROR(UNKNOWN_MEMBER_ID)
                : exists                                 ? GROUP_ERROR(NONE)
                : in->removes                            ? GROUP_ERROR(GROUP_ID_NOT_FOUND)
@@ -149,6 +154,58 @@ static kafka_group_error commit_partition(struct committing *w, const Weir__Kafk
     return GROUP_ERROR(NONE);
 }
 
+static void take_former_offset(const struct db_kafka_offset *row, void *context)
+{
+    Weir__LeasePosition *at = context;
+    if (row->offset >= 0) {
+        at->type = WEIR__LEASE_POSITION_TYPE__LEASE_AT_OFFSET;
+        at->offset = (uint64_t)row->offset;
+    }
+}
+
+/* For `weirctl app undo`. The events of one command share their number. NULL: out of memory. */
+static Weir__FormerPositions *former_offsets(struct committing *w, const Weir__KafkaTopic *topic,
+                                             const Weir__KafkaOffsets *in)
+{
+    Weir__FormerPositions *former = arena_take(w->arena, sizeof(*former));
+    Weir__AdoptedLease **list = arena_take(w->arena, (in->n_partitions + 1) * sizeof(*list));
+    Weir__AdoptedLease *leases = arena_take(w->arena, (in->n_partitions + 1) * sizeof(*leases));
+    Weir__LeasePosition *at = arena_take(w->arena, (in->n_partitions + 1) * sizeof(*at));
+    if (w->arena->failed) {
+        return NULL;
+    }
+    weir__former_positions__init(former);
+    former->kafka_group = w->group.name;
+    former->group = db_command_ms(w->db);
+    former->leases = list;
+    for (size_t p = 0; p < in->n_partitions; p++) {
+        const uint32_t index = (uint32_t)in->partitions[p]->index;
+        const struct db_kafka_offsets_query query = {w->group.id, w->stream.id, index, index,
+                                                     bytes_of(topic->id.data, topic->id.len)};
+        if (index < topic->n_shards) {
+            weir__lease_position__init(&at[p]);
+            at[p].type = WEIR__LEASE_POSITION_TYPE__LEASE_SHARD_END;
+            db_kafka_offsets_each(w->db, &query, take_former_offset, &at[p]);
+            weir__adopted_lease__init(&leases[p]);
+            leases[p].shard = db_shard_id(w->stream.id, topic->shards[index]);
+            leases[p].checkpoint = &at[p];
+            list[former->n_leases++] = &leases[p];
+        }
+    }
+    return former;
+}
+
+/* Most commits leave the group's row alone: the time is noted whenever its age has doubled, and then
+ * once a minute. */
+static bool note_group_use(struct db_kafka_group *group, uint64_t now_ms)
+{
+    bool is_due =
+        group->id != 0 &&
+        now_ms > group->used_ms + min_u64(group->used_ms - group->created_ms, KAFKA_USE_STEP_MS);
+    group->used_ms = is_due ? now_ms : group->used_ms;
+    return is_due;
+}
+
 /* `out` has room for the errors of all partitions. */
 static void commit_offsets(struct committing *w, const Weir__KafkaCommit *in, bool tells,
                            Weir__KafkaGroupReply *out)
@@ -158,6 +215,8 @@ static void commit_offsets(struct committing *w, const Weir__KafkaCommit *in, bo
     for (size_t t = 0; out->error == GROUP_ERROR(NONE) && t < in->n_topics; t++) {
         const Weir__KafkaOffsets *offsets = in->topics[t];
         const Weir__KafkaTopic *topic = committed_topic(w, offsets);
+        Weir__FormerPositions *former =
+            tells && topic != NULL ? former_offsets(w, topic, offsets) : NULL;
         size_t changed = 0;
         for (size_t p = 0; p < offsets->n_partitions; p++) {
             kafka_group_error error =
@@ -166,12 +225,16 @@ static void commit_offsets(struct committing *w, const Weir__KafkaCommit *in, bo
             changed += error == GROUP_ERROR(NONE);
         }
         if (tells && changed > 0) {
-            db_event(w->db, DB_TOPIC_APPLICATION, offsets->stream,
-                     "Kafka group %.128s had %zu offset%s %s", in->group, changed,
-                     changed == 1 ? "" : "s", in->removes ? "removed" : "set");
+            char text[KAFKA_GROUP_NAME_BYTES];
+            (void)snprintf(text, sizeof(text), "Kafka group %.*s had %zu offset%s %s",
+                           (int)utf8_cut(bytes_of_string(in->group), 128).size, in->group, changed,
+                           changed == 1 ? "" : "s", in->removes ? "removed" : "set");
+            db_event_of_reset(w->db, offsets->stream, text, former);
         }
     }
-    if (w->group.offset_bytes != bytes_before) {
+    bool is_noted =
+        out->error == GROUP_ERROR(NONE) && note_group_use(&w->group, db_command_ms(w->db));
+    if (is_noted || w->group.offset_bytes != bytes_before) {
         db_kafka_group_put(w->db, &w->group);
     }
 }
@@ -181,7 +244,7 @@ static void commit_all(struct db *db, const Weir__Command *command, struct db_re
 {
     const Weir__CmdKafkaGroups *in = command->kafka_groups;
     AUTO(arena_release) struct arena arena = {0};
-    struct committing w = {.db = db, .limits = in};
+    struct committing w = {.db = db, .limits = in, .arena = &arena};
     Weir__KafkaCommitResults out = WEIR__KAFKA_COMMIT_RESULTS__INIT;
     Weir__KafkaGroupReply *replies = arena_take(&arena, in->n_commits * sizeof(*replies));
     out.results = arena_take(&arena, in->n_commits * sizeof(Weir__KafkaGroupReply *));

@@ -5,7 +5,8 @@
 
 #define GROUP_COLUMNS(g)                                                                      \
     (g).id, (g).name, (g).state, (g).generation, (g).protocol_type, (g).protocol, (g).leader, \
-        (g).version, (g).member_count, (g).member_bytes, (g).offset_bytes, (g).emptied_ms
+        (g).version, (g).member_count, (g).member_bytes, (g).offset_bytes, (g).emptied_ms,    \
+        (g).created_ms, (g).used_ms
 
 const char *const db_schema_kafka_groups =
     "CREATE TABLE IF NOT EXISTS kafka_groups (\n"
@@ -20,8 +21,13 @@ const char *const db_schema_kafka_groups =
     "  member_count  INTEGER NOT NULL,\n"
     "  member_bytes  INTEGER NOT NULL,\n"
     "  offset_bytes  INTEGER NOT NULL,\n"
-    "  emptied_ms    INTEGER NOT NULL\n"
+    "  emptied_ms    INTEGER NOT NULL,\n"
+    "  created_ms    INTEGER NOT NULL,\n"
+    "  used_ms       INTEGER NOT NULL\n"
     ") STRICT;\n"
+    "CREATE INDEX IF NOT EXISTS kafka_groups_by_use ON kafka_groups (member_count, used_ms);\n"
+    "CREATE INDEX IF NOT EXISTS kafka_groups_by_life ON kafka_groups "
+    "(member_count, used_ms - created_ms);\n"
 
     "CREATE TABLE IF NOT EXISTS kafka_members (\n"
     "  group_id INTEGER NOT NULL,\n"
@@ -77,6 +83,23 @@ bool db_kafka_group_get(struct db *db, const char *name, struct db_kafka_group *
 bool db_kafka_group_next(struct db *db, uint64_t after, struct db_kafka_group *out)
 {
     return read_kafka_group(db, DB_USE(db, DB_KAFKA_GROUP_NEXT, after), out);
+}
+
+void db_kafka_groups_in_use(struct db *db, uint64_t life_ms, uint64_t since_ms,
+                            bool (*visit)(const struct db_kafka_group *group, void *context),
+                            void *context)
+{
+    struct db_kafka_group group = {0};
+    bool goes_on = true;
+    for (int part = 0; part < 3 && goes_on; part++) {
+        sqlite3_stmt *rows = part == 0   ? DB_USE(db, DB_KAFKA_GROUPS_JOINED, 0)
+                             : part == 1 ? DB_USE(db, DB_KAFKA_GROUPS_LASTING, life_ms)
+                                         : DB_USE(db, DB_KAFKA_GROUPS_RECENT, since_ms, life_ms);
+        while (goes_on && DB_NEXT(db, rows, GROUP_COLUMNS(group))) {
+            goes_on = visit(&group, context);
+        }
+        (void)db_done(rows, true);
+    }
 }
 
 void db_kafka_group_put(struct db *db, struct db_kafka_group *group)

@@ -11,6 +11,8 @@ struct db_kafka_group {
     uint64_t version; /* of the members that count; those of the next are still being written */
     int64_t generation;
     uint64_t emptied_ms; /* cluster time when it was created, or was last stored without members */
+    uint64_t created_ms;
+    uint64_t used_ms; /* of its last generation, or of a commit within a minute of its last */
     uint64_t member_bytes, offset_bytes;
     uint32_t state; /* KafkaGroup.State */
     uint32_t member_count;
@@ -27,6 +29,11 @@ struct db_kafka_totals db_kafka_totals(struct db *db);
 bool db_kafka_group_get(struct db *db, const char *name, struct db_kafka_group *out);
 /* The first whose id is above `after`. */
 bool db_kafka_group_next(struct db *db, uint64_t after, struct db_kafka_group *out);
+/* The groups with members, then those that were in use for `life_ms`, and then the others that were
+ * used since `since_ms`, latest first. It reads no further rows. False from `visit` ends it. */
+void db_kafka_groups_in_use(struct db *db, uint64_t life_ms, uint64_t since_ms,
+                            bool (*visit)(const struct db_kafka_group *group, void *context),
+                            void *context);
 /* Gives a new one its id, and keeps the totals. */
 void db_kafka_group_put(struct db *db, struct db_kafka_group *group);
 /* With its members and offsets. */

@@ -268,7 +268,7 @@ groups:
           description: 'Then all new connections fail, even with valid certificates.'
       - alert: WeirFlowStopped
         # Way out: `weirctl health` shows what waits, the last error and the worker. See [flows of data](health.md#flows-of-data).
-        expr: 'max by (flow) (weir_flow_unhealthy{reason=~"stalled|failing|unattended|unreported"} unless weir_flow_unhealthy{kind=~"app|kcl",reason="unattended"})'
+        expr: 'max by (flow) (weir_flow_unhealthy{reason=~"stalled|failing|unattended|unreported"} unless weir_flow_unhealthy{kind=~"app|kcl|kafka",reason="unattended"})'
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -276,11 +276,19 @@ groups:
           description: 'Run weirctl health.'
       - alert: WeirFlowBehind
         # Way out: Add workers, or start those of a stopped consumer.
-        expr: 'max by (flow) (weir_flow_unhealthy{reason="behind"} or weir_flow_unhealthy{kind=~"app|kcl",reason="unattended"})'
+        expr: 'max by (flow) (weir_flow_unhealthy{reason="behind"} or weir_flow_unhealthy{kind=~"app|kcl|kafka",reason="unattended"})'
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.flow }} is behind'
+          description: 'Run weirctl health.'
+      - alert: WeirGroupRebalances
+        # Way out: Look for members that restart, or exceed `max.poll.interval.ms` or `session.timeout.ms`.
+        expr: 'max by (flow) (weir_flow_unhealthy{reason="rebalancing"})'
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.flow }} keeps rebalancing'
           description: 'Run weirctl health.'
       - alert: WeirFlowRejects
         # Way out: `weirctl health` gives the reason. Correct the flow or its input. See [counts](counts.md#findings).

@@ -157,3 +157,30 @@ TEST(a_round_with_too_many_flows_is_incomplete)
     flow_tracker_clear(&tracker);
     assert_int_equal(tracker.flows.count + tracker.lanes.count, 0);
 }
+
+/* Whether a group is found to keep rebalancing at any time, with a new generation every so often. */
+static bool rebalances_for(unsigned seconds, unsigned every)
+{
+    static uint64_t generation;
+    bool is_found = false;
+    for (unsigned i = 1; i <= seconds; i++) {
+        flow_tracker_begin(&tracker, tracker.now_ms + 1000);
+        struct flow *flow = flow_track(&tracker, FLOW_KIND(KAFKA), "billing", "");
+        generation += i % every == 0;
+        flow_track_generation(&tracker, flow, generation);
+        flow_tracker_end(&tracker);
+        is_found |= flow_has_finding(&flow->facts);
+    }
+    return is_found;
+}
+
+TEST(a_group_that_keeps_rebalancing_is_found_until_it_has_settled_for_a_minute)
+{
+    flow_tracker_clear(&tracker);
+    assert_false(rebalances_for(3600, 90));
+    assert_false(rebalances_for(16, 2));
+    assert_true(rebalances_for(300, 20));
+    assert_true(rebalances_for(60, 1000));
+    assert_false(rebalances_for(600, 1000));
+    assert_false(rebalances_for(10, 2));
+}

@@ -103,6 +103,9 @@ export function permissionFor(route: Route, args: object): string {
   const values = new Map(Object.entries(args));
   const iamAction = IAM_NEEDS[route];
   if (iamAction) return iamPermission(iamAction, values.get("who") ?? values.get("name"));
+  if (values.get("kafka") === true && route.includes(" /apps/")) {
+    return `kafka-cluster:${route === "DELETE /apps/:app" ? "Delete" : "Alter"}Group group/${values.get("app")}`;
+  }
   const needs = NEEDS[route]?.replace(/\/:(\w+)$/, (_, name) => `/${values.get(name) ?? ""}`) ?? "";
   return needs.endsWith("/") ? "" : needs;
 }
@@ -112,7 +115,7 @@ export function useObstacle(permission: string): string | undefined {
   const readOnly = useStore(session)?.read_only;
   const [denied, setDenied] = useState<string>();
   useEffect(() => {
-    const [action, resource] = permission.split(" ");
+    const [action, resource] = permission.split(/ (.*)/s);
     if (!action || !resource) return;
     waiting.push({ check: { action, resource }, onReply: (isDenied) => isDenied && setDenied(permission) });
     queueMicrotask(flush);

@@ -9,6 +9,7 @@ export function pageOf(kind: Subject["kind"], name: string): string {
     controller: withQuery("/cluster", { process: name }),
     stream: path`/streams/${name}`,
     app: path`/consumers/${name}`,
+    group: withQuery(path`/consumers/${name}`, { kind: name && "kafka" }),
     delivery: path`/deliveries/${name}`,
     sql: withQuery("/sql/apps", { app: name }),
     queue: path`/queues/${name}`,

@@ -16,6 +16,7 @@ const ICONS: Record<Subject["kind"], IconName> = {
   controller: "cluster",
   stream: "streams",
   app: "consumers",
+  group: "consumers",
   delivery: "deliveries",
   sql: "sql",
   queue: "queues",

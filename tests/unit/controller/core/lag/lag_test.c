@@ -154,3 +154,26 @@ TEST(a_lag_is_a_bound_if_it_counts_archived_offsets_or_begins_at_a_time)
     assert_true(lag_is_upper_bound(&shard, 19, true));
     assert_false(lag_is_upper_bound(&shard, 20, true));
 }
+
+TEST(ordinals_have_their_own_ages_also_at_a_new_controller)
+{
+    struct lag *lag = lag_new();
+    struct lag_shard said = {.shard = 7,
+                             .end = 100,
+                             .records = 100,
+                             .written_ms = 4000,
+                             .has_ordinals = true,
+                             .next_ordinal = 500};
+    assert_int_equal(lag_report(lag, &said), STATUS_OK);
+    assert_int_equal(lag_ordinal_behind_ms(lag, 7, 0, 5000), 1000);
+    lag_report_arrivals(lag, 7, (const uint64_t[]){90, 1000}, 2);
+    said.end++;
+    said.next_ordinal++;
+    said.written_ms = 4500;
+    assert_int_equal(lag_report(lag, &said), STATUS_OK);
+    assert_int_equal(lag_ordinal_behind_ms(lag, 7, 449, 5000), 4000);
+    assert_int_equal(lag_ordinal_behind_ms(lag, 7, 450, 5000), 1000);
+    assert_int_equal(lag_ordinal_behind_ms(lag, 7, 500, 5000), 500);
+    assert_int_equal(lag_ordinal_behind_ms(lag, 7, 501, 5000), 0);
+    lag_free(lag);
+}

@@ -31,18 +31,35 @@ function FirstUnread({ lease: { stream, shard, next_sequence_number: next, lag_r
   ) : null;
 }
 
-const canSkip = (app: App, lease: Lease) => app.kind === "weir" && Boolean(lease.stuck && lease.lag_records);
+const canChange = ({ kind }: App) => kind === "weir" || kind === "kafka";
+const canSkip = (app: App, lease: Lease) => canChange(app) && Boolean(lease.stuck && lease.lag_records);
+
+/** Kafka's words for Kafka's things. */
+const wordsOf = ({ kind }: App) =>
+  kind === "kafka" ? { Shard: "Partition", Worker: "Member" } : { Shard: "Shard", Worker: "Worker" };
+
+const CHECKPOINT_COLUMN: Column<Lease> = {
+  title: "Checkpoint",
+  width: 212,
+  cell: ({ checkpoint }) =>
+    /^\d/.test(checkpoint) ? <LongId id={checkpoint} what="checkpoint" /> : humanize(checkpoint),
+};
 
 const leaseColumns = (app: App): Column<Lease>[] => [
-  { title: "Shard", width: 144, cell: ({ stream, shard }) => `${stream ? `${stream} / ` : ""}${shard}` },
-  { title: "Owner", cell: (lease) => <Owner lease={lease} /> },
   {
-    title: "Checkpoint",
-    width: 212,
-    cell: ({ checkpoint }) =>
-      /^\d/.test(checkpoint) ? <LongId id={checkpoint} what="checkpoint" /> : humanize(checkpoint),
+    title: wordsOf(app).Shard,
+    width: 144,
+    cell: ({ stream, shard, partition }) => `${stream ? `${stream} / ` : ""}${partition ?? shard}`,
   },
-  { title: "Offset", width: 112, kind: "number", minor: true, cell: ({ offset }) => String(offset ?? "") },
+  { title: "Owner", cell: (lease) => <Owner lease={lease} /> },
+  ...(app.kind === "kafka" ? [] : [CHECKPOINT_COLUMN]),
+  {
+    title: "Offset",
+    width: 112,
+    kind: "number",
+    minor: app.kind !== "kafka",
+    cell: ({ offset }) => String(offset ?? ""),
+  },
   { title: "Saved", width: 96, kind: "number", cell: (lease) => <Ago ms={lease.checkpoint_ms} /> },
   { title: "Lag", width: 96, kind: "number", cell: (lease) => duration(lease.lag_ms) },
   { title: "Records behind", width: 116, kind: "number", cell: recordsBehind },
@@ -52,7 +69,7 @@ const leaseColumns = (app: App): Column<Lease>[] => [
     kind: "actions",
     cell: (lease) => (
       <>
-        {canSkip(app, lease) && <Skip app={app.application} lease={lease} />}
+        {canSkip(app, lease) && <Skip app={app} lease={lease} />}
         <FirstUnread lease={lease} />
       </>
     ),
@@ -66,27 +83,36 @@ const WORKER_COLUMNS: Column<AppWorker>[] = [
   { title: "Reads", width: 128, kind: "number", cell: (worker) => byteRate(worker.bytes_per_s) },
 ];
 
+const MEMBER_COLUMNS: Column<AppWorker>[] = [
+  { title: "Member", cell: ({ worker }) => visible(worker) },
+  { title: "Instance", width: 160, minor: true, cell: ({ instance = "" }) => visible(instance) },
+  { title: "Host", width: 160, cell: ({ host }) => host },
+  { title: "Partitions", width: 96, kind: "number", cell: (member) => count(member.leases) },
+];
+
 const isFinished = ({ checkpoint }: Lease) => /end$/i.test(checkpoint);
 
 function Details({ app }: { app: App }) {
-  const history = useHistory(`${app.kind === "kcl" ? "kcl" : "app"}/${app.application}`);
+  const history = useHistory(`${app.kind === "weir" ? "app" : app.kind}/${app.application}`);
+  const { Shard, Worker } = wordsOf(app);
+  const [shard, worker] = [Shard.toLowerCase(), Worker.toLowerCase()];
   const trend = Math.round(app.trend_records_per_s ?? 0);
   const leases = [...app.leases].sort((a, b) => Number(isFinished(a)) - Number(isFinished(b)));
   return (
     <>
       <div className="figures">
-        <Figure label="Lag" value={duration(app.lag_ms)} note="of the slowest shard" />
+        <Figure label="Lag" value={duration(app.lag_ms)} note={`of the slowest ${shard}`} />
         <Figure
           label="Records behind"
           value={recordsBehind(app)}
           note={trend ? `${trend > 0 ? "growing" : "shrinking"} by ${rate(Math.abs(trend))}` : ""}
         />
-        <Figure label="Workers" value={count(app.workers)} />
+        <Figure label={`${Worker}s`} value={count(app.workers)} note={app.state ?? undefined} />
         <Figure
-          label="Without a worker"
+          label={`Without a ${worker}`}
           value={count(app.unowned)}
           alarm="warning"
-          note={`of ${plural(app.leases.length, "shard")}`}
+          note={`of ${plural(app.leases.length, shard)}`}
         />
       </div>
       <Loaded of={history}>
@@ -101,21 +127,21 @@ function Details({ app }: { app: App }) {
           </div>
         )}
       </Loaded>
-      <Card title="Shards" flush>
+      <Card title={`${Shard}s`} flush>
         <Table
-          label="Shards"
+          label={`${Shard}s`}
           columns={leaseColumns(app)}
           rows={leases}
           id={({ stream, shard }) => `${stream}/${shard}`}
         />
       </Card>
-      <Card title="Workers" flush>
+      <Card title={`${Worker}s`} flush>
         <Table
-          label="Workers"
-          columns={WORKER_COLUMNS}
+          label={`${Worker}s`}
+          columns={app.kind === "kafka" ? MEMBER_COLUMNS : WORKER_COLUMNS}
           rows={app.worker_list}
           id={({ worker }) => worker}
-          empty={<Empty title="No worker is running." />}
+          empty={<Empty title={`No ${worker} is running.`} />}
         />
       </Card>
     </>
@@ -124,7 +150,7 @@ function Details({ app }: { app: App }) {
 
 export function ConsumerPage({ name }: { name: string }) {
   const [kind] = useParam("kind");
-  const resource = useApi("GET /apps/:app", { app: name, kind: kind === "kcl" ? kind : undefined });
+  const resource = useApi("GET /apps/:app", { app: name, kind: kind === "kcl" || kind === "kafka" ? kind : undefined });
   const app = resource.data;
   const summary = app && (
     <>
@@ -140,7 +166,7 @@ export function ConsumerPage({ name }: { name: string }) {
   const actions = app && (
     <>
       <RangeChoice />
-      {app.kind === "weir" && (
+      {canChange(app) && (
         <>
           <Reset app={app} />
           <Undo app={app} />
@@ -151,7 +177,7 @@ export function ConsumerPage({ name }: { name: string }) {
     </>
   );
   return (
-    <Page title={name} parent="Consumers" summary={summary} actions={actions}>
+    <Page title={visible(name)} parent="Consumers" summary={summary} actions={actions}>
       <Loaded of={resource}>{(data) => <Details app={data} />}</Loaded>
     </Page>
   );

@@ -3,7 +3,7 @@ import type { AppRow } from "@/api/types";
 import { useApi } from "@/api/useApi";
 import { atLeast, count, duration, mark } from "@/lib/format";
 import { here, navigate, useParam, withQuery } from "@/lib/router";
-import { shell } from "@/lib/text";
+import { shell, visible } from "@/lib/text";
 import { Action } from "@/ui/Action";
 import { Command } from "@/ui/Copy";
 import { Filter } from "@/ui/Field";
@@ -19,7 +19,7 @@ export const recordsBehind = (row: Pick<AppRow, "lag_records" | "lag_is_upper_bo
   mark(row.lag_is_upper_bound) + count(row.lag_records);
 
 const COLUMNS: Column<AppRow>[] = [
-  { title: "Name", sort: "application", cell: (app) => app.application },
+  { title: "Name", sort: "application", cell: (app) => visible(app.application) },
   { title: "Outlook", width: 232, cell: (app) => <Outlook app={app} /> },
   { title: "Kind", width: 80, cell: kindOf },
   { title: "Streams", cell: (app) => app.streams.join(", ") },
@@ -33,7 +33,7 @@ const idOf = (app: AppRow) => `${app.kind}/${app.streams[0]}/${app.application}`
 
 function linkOf(app: AppRow): string {
   if (app.kind === "fan-out") return here({ consumer: idOf(app) });
-  return withQuery(pageOf("app", app.application), { kind: app.kind === "kcl" && "kcl" });
+  return withQuery(pageOf("app", app.application), { kind: app.kind !== "weir" && app.kind });
 }
 
 function FanOutPanel({
@@ -77,7 +77,9 @@ export function ConsumerList({ stream }: { stream?: string }) {
     <Empty title="No consumer matches." />
   ) : (
     <Empty icon="consumers" title="No consumers yet.">
-      <p>Applications that use libweir or the KCL appear here with their lag, and so do enhanced fan-out consumers.</p>
+      <p>
+        Applications of libweir and the KCL, Kafka groups and enhanced fan-out consumers appear here with their lag.
+      </p>
       <Command text={shell`weir consume reports ${stream ?? "STREAM"}`} />
     </Empty>
   );

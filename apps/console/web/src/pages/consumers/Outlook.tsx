@@ -5,21 +5,26 @@ import { useStore } from "@/lib/store";
 import { HOUR } from "@/lib/time";
 import { Status } from "@/ui/Status";
 
-const KINDS = { weir: "Native", kcl: "KCL", "fan-out": "Fan-out" };
+const KINDS = { weir: "Native", kcl: "KCL", kafka: "Kafka", "fan-out": "Fan-out" };
 const LIBRARIES: Record<string, string> = { nifi: "NiFi", spring: "Spring" };
 
 export const kindOf = ({ kind, library }: AppRow) => LIBRARIES[library ?? ""] ?? KINDS[kind];
 
 /** The warnings of health that a forecast would contradict. */
-const WARNINGS: Record<string, string> = { flow_failing: "Failing", flow_stalled: "Stuck" };
+const WARNINGS: Record<string, string> = {
+  flow_failing: "Failing",
+  flow_stalled: "Stuck",
+  group_rebalancing: "Keeps rebalancing",
+};
 
 /** Checkpoints trail the records that are being processed, so this much lag is normal. */
 const CHECKPOINT_SLACK_MS = 15_000;
 
 /** Where a consumer is heading. Expiry also shrinks a backlog, so a problem in health goes before the forecast. */
 export function Outlook({ app }: { app: AppRow }) {
+  const kind = app.kind === "kafka" ? "group" : "app";
   const findings = (useStore(health)?.findings ?? []).filter(
-    ({ subject }) => app.kind !== "fan-out" && subject.kind === "app" && subject.name === app.application,
+    ({ subject }) => app.kind !== "fan-out" && subject.kind === kind && subject.name === app.application,
   );
   const problem = findings.find(({ severity }) => severity === "problem");
   const warning = findings.map(({ code }) => WARNINGS[code]).find(Boolean);

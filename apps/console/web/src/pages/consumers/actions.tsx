@@ -9,7 +9,23 @@ import { Action, optionalNumber, POSITION_HINT } from "@/ui/Action";
 import { Field } from "@/ui/Field";
 import { Notice } from "@/ui/Status";
 
-function ResetPreview({ args }: { args: { app: string; from: string; stream: string; shard?: number } }) {
+/** A Kafka group may have the name of an application. */
+const subjectOf = ({ application: app, kind }: App) => ({ app, kafka: kind === "kafka" || undefined });
+
+const membersStop = ({ kind, worker_list }: App) =>
+  kind === "kafka" && worker_list.length > 0 ? "The group has members. Stop them first." : undefined;
+
+interface ResetArgs {
+  app: string;
+  from: string;
+  stream: string;
+  shard?: number;
+  partition?: number;
+  kafka?: boolean;
+}
+
+function ResetPreview({ args: { kafka, ...place } }: { args: ResetArgs }) {
+  const args = { ...place, kind: kafka ? ("kafka" as const) : undefined };
   const from = useDebounced(args.from, 400);
   const { data, error } = useApi("GET /apps/:app/reset", from && from === args.from ? args : null, ONCE);
   if (!data) return <Notice tone="idle">{error ? sentence(error.message) : "Counting the records…"}</Notice>;
@@ -17,22 +33,25 @@ function ResetPreview({ args }: { args: { app: string; from: string; stream: str
   return (
     <Notice tone={data.skipped ? "warning" : "info"}>
       <p>
-        In {plural(data.shards, "shard")}, {upTo(data.repeated) + plural(data.repeated, "record")} will be read again
-        and {upTo(data.skipped) + count(data.skipped)} skipped.
+        In {plural(data.shards, kafka ? "partition" : "shard")}, {upTo(data.repeated) + plural(data.repeated, "record")}{" "}
+        will be read again and {upTo(data.skipped) + count(data.skipped)} skipped.
       </p>
       {/^\d{4}-/.test(from) && Date.parse(from) > serverNow() && <b>This time is in the future.</b>}
     </Notice>
   );
 }
 
-export function Reset({ app: { application: app, streams } }: { app: App }) {
+export function Reset({ app: consumer }: { app: App }) {
+  const { streams } = consumer;
+  const { app, kafka } = subjectOf(consumer);
   const clock = useClock();
   const initial = { from: "trim-horizon", stream: streams.length === 1 ? (streams[0] ?? "") : "", shard: "" };
   const args = ({ from, stream, shard }: typeof initial) => ({
     app,
     stream,
     from: clock.absolute(from),
-    shard: optionalNumber(shard),
+    kafka,
+    ...(kafka ? { partition: optionalNumber(shard) } : { shard: optionalNumber(shard) }),
   });
   return (
     <Action
@@ -41,6 +60,7 @@ export function Reset({ app: { application: app, streams } }: { app: App }) {
       route="POST /apps/:app/reset"
       initial={initial}
       args={args}
+      check={() => membersStop(consumer)}
       confirm={app}
     >
       {({ values, bind }) => (
@@ -48,12 +68,12 @@ export function Reset({ app: { application: app, streams } }: { app: App }) {
           <Field
             label="Continue from"
             required
-            hint={`${POSITION_HINT}; in one shard also offset N, or a sequence number`}
+            hint={`${POSITION_HINT}; in one ${kafka ? "partition" : "shard"} also offset N, or a sequence number`}
             {...bind("from")}
           />
           <div className="fields">
             <Field label="Stream" placeholder="all" suggestions={streams} {...bind("stream")} />
-            <Field label="Shard" type="number" min={0} placeholder="all" {...bind("shard")} />
+            <Field label={kafka ? "Partition" : "Shard"} type="number" min={0} placeholder="all" {...bind("shard")} />
           </div>
           <ResetPreview args={args(values)} />
         </>
@@ -62,22 +82,30 @@ export function Reset({ app: { application: app, streams } }: { app: App }) {
   );
 }
 
-export function Undo({ app: { application: app } }: { app: App }) {
+export function Undo({ app }: { app: App }) {
   return (
-    <Action label="Undo" title={`Undo the last change of ${app}`} route="POST /apps/:app/undo" args={() => ({ app })}>
+    <Action
+      label="Undo"
+      title={`Undo the last change of ${app.application}`}
+      route="POST /apps/:app/undo"
+      args={() => subjectOf(app)}
+      check={() => membersStop(app)}
+    >
       <p>The checkpoints return to where they were before the last reset, skip, removal of a stream or undo.</p>
     </Action>
   );
 }
 
-export function Skip({ app, lease: { stream, shard } }: { app: string; lease: Lease }) {
+export function Skip({ app, lease: { stream, shard, partition } }: { app: App; lease: Lease }) {
+  const place = partition === null ? { shard } : { partition };
   return (
     <Action
       label="Skip"
       kind="quiet"
-      title={`Skip one record of shard ${shard}`}
+      title={`Skip one record of ${partition === null ? `shard ${shard}` : `partition ${partition}`}`}
       route="POST /apps/:app/skip"
-      args={() => ({ app, stream: stream ?? undefined, shard })}
+      args={() => ({ ...subjectOf(app), stream: stream ?? undefined, ...place })}
+      check={() => membersStop(app)}
     >
       <p>The application will never process the first unread record of this shard.</p>
       <p>
@@ -88,14 +116,15 @@ export function Skip({ app, lease: { stream, shard } }: { app: string; lease: Le
   );
 }
 
-export function RemoveStream({ app: { application: app, streams } }: { app: App }) {
+export function RemoveStream({ app: consumer }: { app: App }) {
+  const { application: app, streams } = consumer;
   return (
     <Action
       label="Remove stream"
       title={`Remove a stream from ${app}`}
       route="DELETE /apps/:app/streams/:stream"
       initial={{ stream: "" }}
-      args={({ stream }) => ({ app, stream })}
+      args={({ stream }) => ({ ...subjectOf(consumer), stream })}
     >
       {({ bind }) => (
         <Field
@@ -110,13 +139,15 @@ export function RemoveStream({ app: { application: app, streams } }: { app: App 
   );
 }
 
-export function Delete({ app: { application: app, leases } }: { app: App }) {
+export function Delete({ app: consumer }: { app: App }) {
+  const { application: app, leases } = consumer;
   return (
     <Action
       label="Delete"
       title={`Delete ${app}`}
       route="DELETE /apps/:app"
-      args={() => ({ app })}
+      args={() => subjectOf(consumer)}
+      check={() => membersStop(consumer)}
       confirm={app}
       onDone={() => navigate("/consumers")}
     >

@@ -16,6 +16,7 @@ const KINDS: Record<Kind, [IconName, string]> = {
   queue: ["queues", "Queue"],
   topic: ["topics", "Topic"],
   app: ["consumers", "Consumer"],
+  group: ["consumers", "Kafka group"],
   delivery: ["deliveries", "Delivery"],
   sql: ["sql", "SQL"],
   target: ["cluster", "Target"],

@@ -3,7 +3,7 @@ import type { AppRow, Delivery, QueueRow, SqlApp, SqlText, Topic } from "@/api/t
 import { atLeast, count, duration, type Maybe, mark, plural } from "@/lib/format";
 import { reported } from "@/pages/deliveries/Flow";
 
-export type Kind = "stream" | "queue" | "topic" | "app" | "delivery" | "sql" | "target" | "endpoints";
+export type Kind = "stream" | "queue" | "topic" | "app" | "group" | "delivery" | "sql" | "target" | "endpoints";
 
 export interface Box {
   id: string;
@@ -71,8 +71,9 @@ function connect({ apps, deliveries, queues, sql, topics }: Resources) {
     add(["delivery", name], ["target", definition.target]);
     box(["delivery", name]).troubled = state === "waiting" || state === "no worker";
   }
-  for (const { application, streams, lag_ms } of apps) {
-    for (const stream of streams) add(["stream", stream], ["app", application], atLeast(lag_ms));
+  for (const { application, kind, streams, lag_ms } of apps) {
+    const reader: Name = [kind === "kafka" ? "group" : "app", application];
+    for (const stream of streams) add(["stream", stream], reader, atLeast(lag_ms));
   }
   for (const { name, subscriptions } of topics) {
     const lags = new Map<Box, Maybe<number>[]>();
