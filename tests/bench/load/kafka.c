@@ -1,11 +1,12 @@
 /* Kafka's Produce v3 with acks=all, and Fetch v4. A shard is a partition. Like Kafka's own consumer
- * and the driver for Weir, it verifies the checksum of each batch. */
+ * and the driver for Weir, it verifies the checksum of each batch. With a token it logs in first. */
 #include <lz4frame.h>
 
 #include "base/crc32c.h"
 #include "tests/bench/load/load.h"
 
-enum { PRODUCE = 0, FETCH = 1, FETCH_BYTES = 4 * 1024 * 1024, FETCH_WAIT_MS = 500 };
+enum { PRODUCE = 0, FETCH = 1, SASL_HANDSHAKE = 17, SASL_AUTHENTICATE = 36 };
+enum { FETCH_BYTES = 4 * 1024 * 1024, FETCH_WAIT_MS = 500 };
 enum { CODEC_MASK = 7, CODEC_LZ4 = 3, PLAIN_BYTES_MAX = 16 * 1024 * 1024 };
 #define NONE UINT64_MAX /* -1 of any width */
 
@@ -189,6 +190,34 @@ static void on_fetch_response(struct connection *c, struct reader *in)
     send_fetch(c);
 }
 
+/* The correlation ID of these two requests is their key. */
+static void on_connected(struct connection *c)
+{
+    if (options.token[0] == '\0') {
+        connection_ready(c);
+        return;
+    }
+    size_t request = begin_request(&c->out, SASL_HANDSHAKE, 1, SASL_HANDSHAKE);
+    add_string(&c->out, "OAUTHBEARER");
+    end_sized(&c->out, request);
+    request = begin_request(&c->out, SASL_AUTHENTICATE, 0, SASL_AUTHENTICATE);
+    size_t message = begin_sized(&c->out);
+    add_text(&c->out, "n,,\001auth=Bearer %s\001\001", options.token);
+    end_sized(&c->out, message);
+    end_sized(&c->out, request);
+}
+
+static void on_login_response(struct connection *c, uint64_t api, struct reader *in)
+{
+    uint64_t error = read_be(in, 2);
+    if (error != 0) {
+        fprintf(stderr, "the login is refused with Kafka's error %u\n", (unsigned)error);
+        connection_close(c);
+    } else if (api == SASL_AUTHENTICATE) {
+        connection_ready(c);
+    }
+}
+
 static size_t on_input(struct connection *c, struct bytes input)
 {
     struct reader in = reader_of(input);
@@ -198,7 +227,9 @@ static size_t on_input(struct connection *c, struct bytes input)
     }
     in = reader_of(response);
     uint64_t correlation = read_be(&in, 4);
-    if (c->is_consumer) {
+    if (c->state == HANDSHAKING) {
+        on_login_response(c, correlation, &in);
+    } else if (c->is_consumer) {
         on_fetch_response(c, &in);
     } else {
         uint64_t token = read_partition(&in) << 32 | correlation;
@@ -209,7 +240,7 @@ static size_t on_input(struct connection *c, struct bytes input)
 
 const struct driver kafka_driver = {
     .protocol = "kafka",
-    .on_connected = connection_ready,
+    .on_connected = on_connected,
     .send_batch = send_batch,
     .subscribe = send_fetch,
     .on_input = on_input,

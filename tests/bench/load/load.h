@@ -19,7 +19,7 @@ struct options {
     uint32_t shards, record_bytes, batch, window, connections, rate, limit, rereaders;
     uint64_t records, warm_up_ms, duration_ms, timeout_ms;
     bool produce, consume, tls, cbor, spread, json, lz4;
-    char *cert, *key, *cluster, *access_key, *secret_key, *consumer_arn;
+    char *cert, *key, *cluster, *access_key, *secret_key, *consumer_arn, *token;
     uint32_t stream_id;
 };
 

@@ -26,6 +26,7 @@ static const struct config_key keys[] = {
     KEY("record-bytes", U32, record_bytes, "1024", "size of a record, from 64 to 1024"),
     KEY("json", BOOL, json, "false", "records hold JSON text, not random bytes"),
     KEY("lz4", BOOL, lz4, "false", "kafka: the producer compresses its batches"),
+    KEY("token", STRING, token, "", "kafka: log in with it, by OAUTHBEARER"),
     KEY("batch", U32, batch, "1", "maximum number of records in a request"),
     KEY("window", U32, window, "1", "maximum number of requests in flight for a shard"),
     KEY("connections", U32, connections, "1", "producer connections to each node"),

@@ -14,19 +14,20 @@ from .system import System
 CREATE_TOPICS, DELETE_TOPICS, TIMEOUT_MS = 19, 20, 60_000
 JDK_VERSION = "25.0.1"  # newer than that of the tests, for its faster TLS
 JDK = peers.TOOLS / f"openjdk-{JDK_VERSION}"
-JAVA = [JDK / "lib/jvm/bin/java", "-Xms1G", "-Xmx1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-cp", f"{maven.FOLDER}/kafka/lib/*"]
+JAVA = [JDK / "lib/jvm/bin/java", "-Xms1G", "-Xmx1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-cp", f"{maven.FOLDER}/kafka-server/lib/*"]
 
 
 class Kafka(System, peers.Peer):
     name, protocol, port, has_jit = "Kafka", "kafka", 15300, True
     saturating = {"batch": 500, "window": 4}  # a request costs it much; two such batches fill a follower's fetch
     trickling = {"batch": 16, "window": 2}  # like its own producer, it batches while requests are in flight
+    connections = 4  # to each broker, which handles one request of a connection at a time
     guarantee = "in memory on 3 of 3"
     topic_config, tls_context = {}, None
 
     @staticmethod
     def install():
-        maven.fetch("kafka", f"{HERE}/java/kafka.xml")
+        maven.fetch("kafka-server", f"{HERE}/java/kafka.xml")
         if not JAVA[0].exists():
             peers.conda_install(JDK, f"openjdk=={JDK_VERSION}")
 
@@ -71,7 +72,7 @@ class Kafka(System, peers.Peer):
         topic = string(stream) + struct.pack(">ih", -1, -1) + array(replicas) + properties(self.topic_config)
         self.wait(lambda: self.request(CREATE_TOPICS, stream, array([topic]) + struct.pack(">i?", TIMEOUT_MS, False)) == 0)
         self.wait(lambda: len(list(self.dir.glob(f"*/{stream}-*/*.log"))) == 3 * shards)
-        return {"tls": self.has_tls, "connections": 4}  # a broker handles one request of a connection at a time
+        return {"tls": self.has_tls, "connections": self.connections}
 
     def delete(self, stream, shards):
         expect(self.request(DELETE_TOPICS, stream, array([string(stream)]) + struct.pack(">i", TIMEOUT_MS)) == 0, f"Kafka did not delete {stream}")

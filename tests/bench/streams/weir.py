@@ -1,16 +1,22 @@
-"""Three brokers and three controllers, by the native protocol, libweir or the Kinesis API."""
+"""Three brokers and three controllers, by the native protocol, libweir, the Kinesis API or Kafka's protocol."""
+import base64
 import contextlib
+import hashlib
+import hmac
 import itertools
 import os
 import re
 import signal
 import tempfile
+import time
+import urllib.parse
 from pathlib import Path
 
 from cluster import Cluster, wait_for
 from harness.site import Site
 from meter import NO_LIMITS
 
+from .kafka import Kafka
 from .system import KinesisApi, System
 
 
@@ -40,7 +46,7 @@ class Weir(System):
         pass
 
     def __enter__(self):
-        self.cluster = self.site or Cluster(self.bin, settings=self.settings, deliveries=0, analysts=0).__enter__()
+        self.cluster = self.site or Cluster(self.bin, settings=self.settings, deliveries=0, analysts=0, kafka=self.protocol == "kafka").__enter__()
         self.dir = Path(self.cluster.dir)
         return self
 
@@ -63,6 +69,8 @@ class Weir(System):
     def create(self, stream, shards):
         cluster = self.cluster
         cluster.create(stream, shards)
+        if self.protocol == "kafka":
+            cluster.run("weirctl", "stream", "kafka", stream, "on")
         if self.encrypted:
             cluster.run("weirctl", "stream", "encrypt", stream)
         wait_for("all shards have leaders", 60, lambda: all(shard["leader"] for shard in cluster.shards(stream)))
@@ -123,3 +131,29 @@ class WeirKinesis(KinesisApi, Weir):
         leaders = super().client_options(stream)["leaders"]
         return {"access_key": self.cluster.env["AWS_ACCESS_KEY_ID"], "secret_key": self.cluster.env["AWS_SECRET_ACCESS_KEY"],
                 "leaders": "".join(str((int(leader) + leaders[:shard].count(leader)) % 3) for shard, leader in enumerate(leaders))}
+
+
+def msk_token(key_id, secret):
+    """What AWS's signers for MSK make: a presigned URL that is valid for 15 minutes."""
+    now = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
+    host, scope = "kafka.us-east-1.amazonaws.com", f"{now[:8]}/us-east-1/kafka-cluster/aws4_request"
+    query = urllib.parse.urlencode({"Action": "kafka-cluster:Connect", "X-Amz-Algorithm": "AWS4-HMAC-SHA256", "X-Amz-Credential": f"{key_id}/{scope}",
+                                    "X-Amz-Date": now, "X-Amz-Expires": 900, "X-Amz-SignedHeaders": "host"})
+    request = hashlib.sha256(f"GET\n/\n{query}\nhost:{host}\n\nhost\n{hashlib.sha256().hexdigest()}".encode()).hexdigest()
+    signature = f"AWS4{secret}".encode()
+    for text in *scope.split("/"), f"AWS4-HMAC-SHA256\n{now}\n{scope}\n{request}":
+        signature = hmac.digest(signature, text.encode(), "sha256")
+    return base64.urlsafe_b64encode(f"https://{host}/?{query}&X-Amz-Signature={signature.hex()}".encode()).decode().rstrip("=")
+
+
+class WeirKafka(Weir):
+    """It gets the requests that Kafka gets, on as many connections."""
+
+    protocol, saturating, trickling = "kafka", Kafka.saturating, Kafka.trickling
+
+    def ports(self, key="kafka-listen-port"):
+        return super().ports(key)
+
+    def client_options(self, stream):
+        token = msk_token(self.cluster.env["AWS_ACCESS_KEY_ID"], self.cluster.env["AWS_SECRET_ACCESS_KEY"])
+        return {"token": token, "connections": Kafka.connections, "leaders": super().client_options(stream)["leaders"]}
