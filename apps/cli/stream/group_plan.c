@@ -58,7 +58,7 @@ static enum weir_status aim_group(struct group_planning *p)
                                 : change->shard;
     bool is_of_one = shard != NULL || change->partition != NULL || place->is_offset ||
                      change->action == GROUP_SKIP;
-    if (is_of_one && find_partition(p, shard) != WEIR_OK) {
+    if (is_of_one && (find_partition(p, shard) != WEIR_OK || p->only == NULL)) {
         return p->error->status;
     }
     if (change->action == GROUP_SKIP && p->only->checkpoint.type != WEIR_APP_AT_OFFSET) {
