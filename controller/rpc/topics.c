@@ -33,7 +33,16 @@ static void view_begin(struct view *v, struct controller *c)
     db_reads_begin(c->db);
 }
 
-/* The query of a URL is a secret, except from users who may subscribe to the topic. */
+static bool is_author(struct view *v, const struct session_call *call,
+                      const Weir__SubscriptionRow *row)
+{
+    char source[NET_SOURCE_BYTES], principal[RIGHTS_ARN_BYTES];
+    const struct rights_request by = rights_caller_of(v->c, call, source).by;
+    rights_caller_arn(&by.caller, by.account, principal);
+    return strcmp(principal, row->principal) == 0;
+}
+
+/* The query of a URL is a secret, except from its author and the topic's managers, as in the SNS API. */
 static void hide_query(struct view *v, const struct session_call *call,
                        const Weir__SubscriptionInfo *info)
 {
@@ -43,7 +52,9 @@ static void hide_query(struct view *v, const struct session_call *call,
     const struct access_resource topic =
         rights_resource(v->c, ARN_TOPIC, info->topic_name, &v->arena);
     if (call->caller.role != RPC_ROLE_USER || topic.topic == NULL ||
-        !rights_probe(v->c, call, ACCESS_sns_Subscribe, topic)) {
+        !rights_probe(v->c, call, ACCESS_sns_Subscribe, topic) ||
+        !(is_author(v, call, info->row) ||
+          rights_probe(v->c, call, ACCESS_sns_SetTopicAttributes, topic))) {
         struct bytes shown = arena_format(&v->arena, "%s", url_shown(info->row->endpoint).text);
         info->row->endpoint = (char *)(uintptr_t)shown.data;
     }

@@ -7,6 +7,8 @@
 #include "base/json_tree.h"
 #include "base/limits.h"
 #include "base/stream_name.h"
+#include "base/text.h"
+#include "base/url.h"
 #include "lib/aws/message_attribute.h"
 #include "lib/aws/message_names.h"
 #include "lib/topics/endpoint.h"
@@ -56,6 +58,17 @@ static const struct attribute authenticated = {"ConfirmationWasAuthenticated", F
 static bool is_named(const struct node *member, const char *name)
 {
     return bytes_equal(member->name, bytes_of_string(name));
+}
+
+/* Databases write it for an empty column. */
+static bool is_null(const struct node *value)
+{
+    return bytes_equal(value->source, bytes_of_string("null"));
+}
+
+const char *subscription_protocol_name(const Weir__SubscriptionRow *row)
+{
+    return (size_t)row->protocol < PROTOCOLS ? protocols[row->protocol].name : "unknown";
 }
 
 bool subscription_hides_password(const Weir__SubscriptionRow *row)
@@ -122,6 +135,9 @@ static enum status read_url(const struct reading *r, const struct protocol *p, s
     }
     if (endpoint.secret.size > 0 && bytes_equal(endpoint.shown, url)) {
         return INVALID("Endpoint: put its password in place of ****, which an export has written");
+    }
+    if (bytes_equal(url_query(url), bytes_of_string(URL_HIDDEN))) {
+        return INVALID("Endpoint: put its query in place of ****, which a listing has written");
     }
     r->row->endpoint = text_of(r, endpoint.shown);
     r->row->secret =
@@ -197,6 +213,9 @@ static enum status read_redrive_policy(const struct reading *r, struct bytes val
     const struct node *policy = NULL;
     struct error why;
     bool is_json = node_parse(r->arena, value, DEPTH_MAX, &policy, &why) == STATUS_OK;
+    if (value.size == 0 || (is_json && policy->kind == NODE_OBJECT && policy->count == 0)) {
+        return STATUS_OK;
+    }
     const struct node *arn = is_json ? node_get(policy, "deadLetterTargetArn") : NULL;
     struct bytes queue = arn == NULL || policy->count != 1
                              ? bytes_of_string("")
@@ -213,6 +232,9 @@ static enum status read_redrive_policy(const struct reading *r, struct bytes val
 static enum status read_attribute(const struct reading *r, const struct node *member)
 {
     struct bytes value = member->kind == NODE_STRING ? member->text : member->source;
+    if (is_null(member)) {
+        return STATUS_OK;
+    }
     if (is_named(member, redrive_policy)) {
         return read_redrive_policy(r, value);
     }
@@ -263,11 +285,16 @@ static enum status check_settings(const struct reading *r)
 static enum status read_members(const struct reading *r, const struct node *root)
 {
     const struct node *given = node_get(root, "Attributes");
+    if (node_get(root, "SubscriptionArn") != NULL || node_get(root, "Subscriptions") != NULL) {
+        return INVALID("a listing of SNS lacks filter policies and has unconfirmed subscriptions: "
+                       "convert it as docs/reference/topics.md shows");
+    }
     enum status status = read_endpoint(r, root);
     if (status != STATUS_OK) {
         return status;
     }
-    if (root->count != 2U + (given != NULL) || (given != NULL && given->kind != NODE_OBJECT)) {
+    if (root->count != 2U + (given != NULL) ||
+        (given != NULL && given->kind != NODE_OBJECT && !is_null(given))) {
         return INVALID("a line has only Protocol, Endpoint and the object Attributes");
     }
     NODE_FOR_EACH(member, given)
@@ -294,6 +321,11 @@ enum status subscription_line_read(struct bytes line, struct subscription_scope 
         made->row.settings = &made->settings;
         status = read_members(&(struct reading){scope, arena, &made->row, error}, root);
         *out = &made->row;
+    } else if (status == STATUS_INVALID) { /* the parser's own text would count other lines */
+        status = error_set(error, status, "%s",
+                           text_is_utf16(line)
+                               ? "this is UTF-16: save it as UTF-8"
+                               : "expected one whole JSON object on each line, with no name twice");
     }
     return arena->failed ? error_set(error, STATUS_NO_MEMORY, "out of memory") : status;
 }
@@ -315,7 +347,7 @@ void subscription_line_write(const Weir__SubscriptionRow *row, struct subscripti
     const struct protocol *p = (size_t)row->protocol < PROTOCOLS ? &protocols[row->protocol] : NULL;
     bool has_attributes = false;
     json_object_begin(out, NULL);
-    json_string(out, "Protocol", p != NULL ? p->name : "unknown");
+    json_string(out, "Protocol", subscription_protocol_name(row));
     json_string(out, "Endpoint", row->endpoint);
     for (const struct attribute *a = attributes; a < attributes + ATTRIBUTES; a++) {
         const void *field = (const char *)row->settings + a->offset;

@@ -25,5 +25,8 @@ NODISCARD enum status subscription_line_read(struct bytes line, struct subscript
 void subscription_line_write(const Weir__SubscriptionRow *row, struct subscription_scope scope,
                              struct json *out);
 
+/* As in SNS, such as "https". */
+const char *subscription_protocol_name(const Weir__SubscriptionRow *row);
+
 /* Whether its endpoint shows stars for a password. */
 bool subscription_hides_password(const Weir__SubscriptionRow *row);

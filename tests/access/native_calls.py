@@ -145,7 +145,8 @@ def topics():
                  "POST /topics/{topic}/subscriptions endpoint={queue} dead_letter={dead}", **new)
     yield change("sns_Unsubscribe topic", "weir topic unsubscribe {topic} {subscription}", "DELETE /topics/{topic}/subscriptions/{subscription}", **new)
     yield change("sns_DeleteTopic topic", "weir topic delete {topic}", "DELETE /topics/{topic}", **new)
-    yield look("sns_ListSubscriptionsByTopic topic; sns_Subscribe topic", "weirctl topic export {topic} {folder}/export", is_released=False)
+    yield look("sns_ListSubscriptionsByTopic topic; sns_SetTopicAttributes topic; sns_Subscribe topic", "weirctl topic export {topic} {folder}/export",
+               is_released=False)
     yield change("weir_OperateCluster; sns_Subscribe topic", "weirctl topic import {topic} {subscribers} --endpoint-url https://sns.test", is_released=False)
     yield change("sns_PublishBatch topic", "weir topic publish {topic}", given="subscribed", **new)
     yield change("sns_Publish topic", "POST /topics/{topic}/publish message=m", given="subscribed")

@@ -150,6 +150,9 @@ TYPED = [
     Typed("docs/using/sqs.md", "import", run=PYTHON),
     Typed("docs/using/stream-queues.md", "import boto3", before="weirctl stream create orders", run=PYTHON),
     Typed("docs/using/terraform.md", "provider", run="cp typed main.tf"),
+    Typed("docs/reference/topics.md", "aws sns", "1 added", "weir queue create jobs; weir topic create new",
+          run="SNS_URL=$AWS_ENDPOINT_URL TOPIC_ARN=$(weir topic create old); weir topic subscribe old jobs; . ./typed; "
+              "weirctl topic import new subscribers.jsonl"),
     Typed("docs/using/topics.md", "weirctl topic describe", settles=True),
 ]
 

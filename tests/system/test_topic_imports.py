@@ -80,7 +80,9 @@ def test_imported_subscriptions_get_messages_and_are_exported(cluster, admin, su
 @pytest.mark.main
 def test_a_bad_line_is_named_and_nothing_is_imported(cluster, tmp_path):
     topic, url = new_topic(cluster), "https://127.0.0.1:1/"
-    for line, reason in [("{", ""), ("[]", "Protocol and Endpoint"), ({"Protocol": "sms", "Endpoint": "1"}, "Protocol"),
+    for line, reason in [("{", "one whole JSON object on each line"), (http(url + "?****"), "put its query"),
+                         (http(url) | {"SubscriptionArn": "PendingConfirmation"}, "lacks filter policies"),
+                         ("[]", "Protocol and Endpoint"), ({"Protocol": "sms", "Endpoint": "1"}, "Protocol"),
                          (http("https://a b"), "spaces"), (http(url) | {"TopicArn": "x"}, "only Protocol"),
                          (http(url, RawMessageDelivery="yes"), "false or true"), (http(url, ReplayPolicy={}), "cannot be imported"),
                          (http(url, FilterPolicy={"to": "eu"}), "FilterPolicy"), (http(url, FilterPolicy='{"n":[1 2]}'), "FilterPolicy"),
@@ -91,6 +93,8 @@ def test_a_bad_line_is_named_and_nothing_is_imported(cluster, tmp_path):
         said = refusal(cluster, "import", topic, write(tmp_path / "in", http(url), "", line))
         assert "in, line 3: " in said and reason in said
     assert confirmed(cluster, topic) == 0
+    (tmp_path / "in").write_text(json.dumps(http(url)) + "\r\n", encoding="utf-16")
+    assert "save it as UTF-8" in refusal(cluster, "import", topic, str(tmp_path / "in"))
     good = write(tmp_path / "in", http(url))
     assert "line 1: Protocol: only queues" in refusal(cluster, "import", new_topic(cluster, ".fifo"), good)
     assert "does not exist" in refusal(cluster, "import", "missing", good)
@@ -108,6 +112,46 @@ def test_importing_takes_an_operator_who_may_subscribe(cluster, admin, tmp_path)
     queues = write(tmp_path / "queues", {"Protocol": "sqs", "Endpoint": QUEUES + "jobs"})
     assert "line 1: without an admin certificate" in refusal(operator, "import", topic, queues)
     assert operator.json("weirctl", "topic", "import", topic, urls)["added"] == confirmed(cluster, topic) == 1
+
+
+def test_conditions_on_subscribing_hold_for_each_line(cluster, admin, tmp_path):
+    topic, shop = new_topic(cluster), "https://127.0.0.1:1/shop/"
+    good = write(tmp_path / "good", http(shop + "1"), http(shop.replace("//", "//ann:secret@") + "2"))
+    bad = write(tmp_path / "bad", *(http(f"{shop}{number}") for number in range(20)), http("http://ann:secret@127.0.0.1:2/"))
+    for policies in ([policy("sns:Subscribe"), policy("sns:Subscribe", effect="Deny", Condition={"StringEquals": {"sns:Protocol": "http"}})],
+                     [policy("sns:Subscribe"), policy("sns:Subscribe", effect="Deny", Condition={"StringLike": {"sns:Endpoint": "http://127.0.0.1:2/*"}})],
+                     [policy("sns:Subscribe", Condition={"StringLike": {"sns:Endpoint": shop + "*"}})]):
+        operator = admin.user(policy("weir:OperateCluster"), *policies)
+        assert re.search("line 21: .* sns:Subscribe", refusal(operator, "import", topic, bad))
+        operator.run("weirctl", "topic", "import", topic, good)
+    assert confirmed(cluster, topic) == 2
+
+
+def test_only_managers_export_the_keys_of_subscribers(cluster, admin, tmp_path):
+    topic, out, actions = new_topic(cluster), tmp_path / "out", ["sns:ListSubscriptionsByTopic", "sns:Subscribe"]
+    cluster.run("weirctl", "topic", "import", topic, write(tmp_path / "in", http("https://127.0.0.1:1/?code=secret")))
+    assert "sns:SetTopicAttributes" in refusal(admin.user(policy(actions)), "export", topic, str(out))
+    admin.user(policy([*actions, "sns:SetTopicAttributes"])).run("weirctl", "topic", "export", topic, str(out))
+    assert "?code=secret" in out.read_text()
+
+
+def test_the_native_listing_has_a_key_only_for_its_author(cluster, admin, tmp_path):
+    """weirctl prints no query, but can tell two URLs apart only if it gets theirs."""
+    topic, url = new_topic(cluster), "https://127.0.0.1:1/?code="
+    author, other = (admin.user(policy(["weir:OperateCluster", "sns:List*", "sns:Subscribe", "sns:Unsubscribe"])) for _ in range(2))
+    author.run("weirctl", "topic", "import", topic, write(tmp_path / "in", http(url + "a"), http(url + "b")))
+    assert "has 2 subscriptions for" in refusal(other, "unsubscribe", topic, url + "a")
+    author.run("weirctl", "topic", "unsubscribe", topic, url + "a")
+    assert confirmed(cluster, topic) == 1
+
+
+def test_the_empty_columns_of_a_database_are_left_out(cluster, tmp_path):
+    topic, lines = new_topic(cluster), [http(f"https://127.0.0.1:1/{number}") for number in range(4)]
+    nulls = dict.fromkeys(["RawMessageDelivery", "FilterPolicy", "DeliveryPolicy", "RedrivePolicy", "SubscriptionRoleArn"])
+    given = (line | {"Attributes": empty} for line, empty in zip(lines, [None, nulls, {"RedrivePolicy": ""}, {"RedrivePolicy": {}}]))
+    cluster.run("weirctl", "topic", "import", topic, write(tmp_path / "in", *given))
+    cluster.run("weirctl", "topic", "export", topic, str(out := tmp_path / "out"))
+    assert sorted(map(json.loads, out.read_text().splitlines()), key=str) == lines
 
 
 def test_the_refusal_names_a_limit_that_admits_the_whole_file(own_cluster, tmp_path):
