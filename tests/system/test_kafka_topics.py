@@ -269,6 +269,20 @@ def test_the_older_request_keeps_a_retention_that_was_set_as_the_stream_s(cluste
 
 
 @pytest.mark.main
+@pytest.mark.parametrize(("before", "named", "hours"), [
+    ({"retention.ms": -1}, {"segment.ms": "5000"}, FOREVER),
+    ({"cleanup.policy": "compact"}, {"segment.ms": "5000"}, FOREVER),
+    ({"cleanup.policy": "compact", "retention.ms": -1}, {"retention.ms": "3600000"}, FOREVER),
+    ({"cleanup.policy": "compact", "retention.ms": 720 * 3600000}, {"cleanup.policy": "delete"}, 720),
+    ({"retention.ms": -1}, {"retention.ms": "3600000"}, 1)])
+def test_a_setting_that_the_older_request_omits_never_shortens_the_retention(cluster, kafka, before, named, hours):
+    name = kafka.create_topic(1, before)
+    resource = {"resource_type": TOPIC, "resource_name": name, "configs": new_topic(name, named)["configs"]}
+    assert kafka.connect().call("AlterConfigs", resources=[resource]).responses[0].error_code == 0
+    assert describe(cluster, name)["retention_hours"] == hours
+
+
+@pytest.mark.main
 def test_more_partitions_are_refused_with_the_reason(kafka):
     name, admin = kafka.create_topic(), AdminClient(kafka.librdkafka())
     with pytest.raises(KafkaException, match="a topic's shards are fixed"):

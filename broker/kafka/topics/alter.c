@@ -158,8 +158,25 @@ static bool is_named(const struct kafka_replace_resource *in, const char *name)
     return is;
 }
 
-/* Sets what the request names, and deletes the topic's other settings. A retention that was set
- * through the stream stays: a change of segment.ms must not cut a year to Kafka's seven days. */
+/* Whether a setting that is not named returns to its default. A change of segment.ms must not cut a
+ * year to Kafka's seven days, end "compact", or undo what was set through the stream. */
+static bool is_reset(const struct route_stream *stream, const struct kafka_setting *setting)
+{
+    char number[KAFKA_SETTING_NUMBER_BYTES], *name = borrowed(setting->name);
+    const char *value =
+        kafka_setting_value(setting, stream->attributes, stream->retention_hours, number);
+    if (value == NULL || value == number ||
+        (stream->attributes->kafka->keeps_all && strcmp(name, "cleanup.policy") == 0)) {
+        return false;
+    }
+    Weir__KafkaChange removal = WEIR__KAFKA_CHANGE__INIT;
+    removal.remove = &name;
+    removal.n_remove = 1;
+    return (kafka_change_needs(stream->attributes, stream->retention_hours, &removal) &
+            KAFKA_NEEDS_SHORTER) == 0;
+}
+
+/* Sets what the request names, and deletes the topic's other settings. */
 static void make_incremental(struct kafka_request *r, const struct kafka_replace_resource *in,
                              struct kafka_alter_resource *out)
 {
@@ -178,11 +195,7 @@ static void make_incremental(struct kafka_request *r, const struct kafka_replace
                                                            .value = in->configs.at[i].value};
     }
     for (const struct kafka_setting *s = kafka_settings; s < kafka_settings + others; s++) {
-        char number[KAFKA_SETTING_NUMBER_BYTES];
-        const char *value =
-            kafka_setting_value(s, stream->attributes, stream->retention_hours, number);
-        bool is_of_stream = value == number;
-        if (value != NULL && !is_of_stream && !is_named(in, s->name)) {
+        if (is_reset(stream, s) && !is_named(in, s->name)) {
             out->configs.at[out->configs.count++] = (struct kafka_altered_config){
                 .name = s->name, .config_operation = OPERATION_DELETE};
         }
