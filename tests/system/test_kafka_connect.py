@@ -6,6 +6,8 @@ import urllib.request
 
 import maven
 import pytest
+from confluent_kafka import Producer
+from delivery_trouble import Rig
 from harness import wait_until
 from harness.iceberg import in_order
 from harness.kafka_tools import java_tool, tool_user
@@ -126,3 +128,23 @@ def test_debezium_keeps_iceberg_tables_equal_to_their_source(cluster, admin, kaf
         wanted = {"read": len(values), "delivered": len(values) - skipped, "filtered": skipped, "rejected": 0}
         wait_until(lambda form=form, wanted=wanted: wanted.items() <= counts(form).items(), 30, lambda form=form: f"{form}: {counts(form)}")
         assert lakehouse.agreed_rows(f"shop.{form}") == in_order(database.rows("SELECT id, n, customer, total::text FROM orders"))
+
+
+def test_a_tombstone_that_has_lost_its_key_is_rejected(cluster, kafka, database):
+    rig, digest, long = Rig(cluster), "sha256:" + "0" * 64, "k" * 300
+    rig.ctl("target", "create", "db", "--postgres", database.url)
+    cluster.create("images", shards=1)
+    for name, keys in (kafka.create_topic(name="users"), f"('short'), ('{long}')"), ("images", f"('{digest}')"):
+        database.run(f"CREATE TABLE {name} (id text PRIMARY KEY); INSERT INTO {name} VALUES {keys}")
+        rig.ctl("create", name, "--stream", name, "--target", "db", "--table", name, "--columns", "id string", "--unique-keys", "id",
+                "--interval", "500ms", "--backup", "lake", "--error-prefix", f"{name}-errors/")
+
+    producer = Producer(kafka.librdkafka())
+    for key in long, b"\xff", "short":
+        producer.produce("users", None, key)
+    assert producer.flush(60) == 0
+    rig.wait("users", lambda: (database.rows("TABLE users"), len(rig.errors("users"))), ([{"id": long}], 2))
+    assert all("Kafka key is binary or too long" in line for line in rig.lines("users-errors"))
+
+    cluster.run("weir", "put", "images", "--key", digest, stdin="null\n")  # no topic, so that is its real key
+    rig.wait("images", lambda: (database.rows("TABLE images"), rig.errors("images")), ([], []))

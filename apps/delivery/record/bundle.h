@@ -22,8 +22,9 @@ struct item {
     uint64_t index;      /* recovery generation << 48 | offset in its shard */
     uint64_t arrival_ms; /* Unix */
     uint32_t sub_sequence;
-    uint32_t size : 26;  /* of its data */
-    uint32_t behind : 7; /* of the delimiter that follows */
+    uint32_t size : 26;     /* of its data */
+    uint32_t behind : 7;    /* of the delimiter that follows */
+    uint32_t lacks_key : 1; /* it is a tombstone whose partition key only stands for Kafka's key */
 };
 
 /* Records that go into one object. */

@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "base/json_reader.h"
 #include "base/sha256.h"
+#include "base/text.h"
 #include "lib/delivery/spec/path.h"
 #include "lib/gzip/gzip.h"
 #include "lib/record/columns.h"
@@ -341,7 +342,14 @@ static enum status add_tombstone(const struct arrival *a, struct bytes data)
 {
     AUTO(json_release) struct json json = {.compact = true};
     struct error why;
-    enum status status = tombstone_write(a->spec, a->partition_key, &json, &why);
+    enum status status =
+        a->item->lacks_key
+            ? error_set(&why, STATUS_VALIDATION,
+                        "A tombstone cannot delete a row if its Kafka key is binary or too long. "
+                        "Send the key's columns with \"__deleted\": true instead. Key: %.*s",
+                        (int)utf8_cut(a->partition_key, 80).size,
+                        (const char *)a->partition_key.data)
+            : tombstone_write(a->spec, a->partition_key, &json, &why);
     if (status == STATUS_VALIDATION) {
         return fail(a, data, "DataFormatConversion.MalformedData", why.text);
     }

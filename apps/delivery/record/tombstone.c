@@ -25,6 +25,13 @@ bool tombstone_applies(const struct spec *spec, struct bytes record)
            (record.size == 0 || scan_trimmed(record).size > 0);
 }
 
+bool tombstone_key_is_substitute(struct bytes partition_key)
+{
+    const size_t prefix = strlen("base64:");
+    return partition_key.size > prefix && (memcmp(partition_key.data, "base64:", prefix) == 0 ||
+                                           memcmp(partition_key.data, "sha256:", prefix) == 0);
+}
+
 /* Its JSON, or nothing. As in rows, the name may have another case, but the same spelling wins. */
 static struct bytes key_member(struct bytes object, struct bytes wanted, struct arena *arena)
 {

@@ -1,8 +1,10 @@
 /* One shard: callbacks fill the open window, and a thread prepares, writes and commits what was
  * cut. */
 #include <stdlib.h>
+#include <weir/metadata.h>
 
 #include "apps/delivery/record/record.h"
+#include "apps/delivery/record/tombstone.h"
 #include "apps/delivery/server/results.h"
 #include "apps/delivery/server/worker.h"
 #include "base/cleanup.h"
@@ -363,6 +365,22 @@ static bool is_full_when_unpacked(const struct lane *lane)
            lane->open.data_bytes >= lane->window.limits.bytes;
 }
 
+/* In a stream that is no Kafka topic, "sha256:..." is a key like any other, such as an image's digest. */
+static bool is_tombstone_without_key(const struct lane *lane, const struct weir_read_record *record)
+{
+    if (!tombstone_key_is_substitute(bytes_of(record->key, record->key_size)) ||
+        !tombstone_applies(&lane->open_plan->spec, bytes_of(record->data, record->data_size))) {
+        return false;
+    }
+    struct weir_stream_settings *source = NULL;
+    bool is_topic =
+        weir_stream_settings_cached(lane->delivery->worker->client, weir_lease_stream(lane->lease),
+                                    WORKER_CALL_MS, &source, &(struct weir_error){0}) == WEIR_OK &&
+        weir_stream_settings_kafka(source) != WEIR_KAFKA_OFF;
+    weir_stream_settings_free(source);
+    return is_topic;
+}
+
 /* Called with the lock, which window_step() was called with, too: the window's version is the plan's.
  */
 static void add_record(struct lane *lane, const struct weir_read_record *record)
@@ -383,7 +401,8 @@ static void add_record(struct lane *lane, const struct weir_read_record *record)
     const struct item item = {.index = (uint64_t)record->position.generation << GENERATION_SHIFT |
                                        record->position.offset,
                               .arrival_ms = record->position.arrival_ms,
-                              .sub_sequence = record->sub_sequence};
+                              .sub_sequence = record->sub_sequence,
+                              .lacks_key = is_tombstone_without_key(lane, record)};
     enum status status = record_add(&lane->open_plan->spec, &lane->open_plan->columns,
                                     bytes_of(record->data, record->data_size),
                                     bytes_of(record->key, record->key_size), &item, &lane->open);
