@@ -47,12 +47,19 @@ static bool is_shown(const struct event_page *page, const char *stream)
                           rights_stream(page->c, stream))));
 }
 
-/* An event of a stream can name a consumer or an application. Only its stored text tells which. */
+/* An event of a stream can name a Kafka group, a consumer or an application. Only its stored text
+ * tells the last two apart. */
 static bool is_reader_shown(const struct event_page *page, const Weir__Event *event)
 {
     char name[128 + 1], source[NET_SOURCE_BYTES];
     if (page->call->caller.role != RPC_ROLE_USER || event->stream[0] == '\0') {
         return true;
+    }
+    if (event->former != NULL && event->former->kafka_group[0] != '\0') {
+        const struct access_resource group = {.kind = ARN_GROUP,
+                                              .name = event->former->kafka_group};
+        return page->shows_all ||
+               rights_probe(page->c, page->call, ACCESS_kafka_DescribeGroup, group);
     }
     if (sscanf(event->text, "application %128s", name) == 1) {
         return page->shows_all || rights_see_application(page->c, page->call, name);

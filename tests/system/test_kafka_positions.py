@@ -231,6 +231,9 @@ def test_permissions_and_the_audit_trail(cluster, admin, kafka):
          lambda: cluster.run("weirctl", "app", "reset", group.name, "--kafka", "--from", "latest", env=mover.env, check=False).returncode == 0)
     assert group.offsets(topic) + group.offsets(secret) == [2, 0]
     assert any(mover.name in line and group.name in line for line in cluster.run("weirctl", "events").stdout.splitlines())
+    app(cluster, "reset", hidden.name, "--kafka", "--from", "latest")
+    seen = cluster.run("weirctl", "events", env=viewer.env).stdout
+    assert group.name in seen and hidden.name not in seen
 
     def trail():
         return cluster.run("weirctl", "audit", "--json", "--key", mover.key[0], check=False).stdout
