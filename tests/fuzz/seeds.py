@@ -277,7 +277,19 @@ def write_kafka_batches():
             write("kafka_batch", "snappy", batch[:22] + b"\x02" + batch[23:61] + snappy.compress(batch[61:]))
 
 
+def write_producers():
+    """Snapshots, as broker/stream/shard/producer_snapshot.c describes them."""
+    native = struct.pack("<QQI", 7, 1000, 2) + b"".join(struct.pack("<QQIHH", 3 * i, 1000, 3 * i, 1, 3) for i in range(2))
+    kafka = struct.pack("<QQI", 7, 2000, 16) + b"".join(
+        struct.pack("<QQIHIQ", 6 + 70_000 * i, 2000, (2**31 - 100_000 + 70_000 * i) % 2**31, 0, 70_000, 70_000 * i) for i in range(16))
+    version_3, no_tokens = struct.pack("<IQ", 0x7f000003, 5), struct.pack("<I", 0)
+    write("producers", "native", struct.pack("<I", 1) + native + no_tokens)
+    write("producers", "kafka", version_3 + struct.pack("<I", 2) + b"\0" + native + b"\1" + kafka + no_tokens)
+    write("producers", "forgotten", version_3 + struct.pack("<I", 0) + no_tokens)
+
+
 def main():
+    write_producers()
     write_kafka_batches()
     write_iceberg()
     write_parquet()
