@@ -24,7 +24,7 @@ enum status log_ops_reserve(struct store *store, uint32_t more)
 static bool op_is_urgent(const struct op *op)
 {
     return op->type == OP_PATCH || op->type == OP_UNLINK || op->type == OP_REMOVE ||
-           op->type == OP_QUARANTINE;
+           op->type == OP_QUARANTINE || op->is_first;
 }
 
 static bool is_expired(const struct store *store, const struct segment *segment)

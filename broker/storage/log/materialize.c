@@ -7,6 +7,7 @@
 
 #include "base/array.h"
 #include "base/check.h"
+#include "broker/storage/log/producers.h"
 #include "broker/storage/log/recover.h"
 #include "broker/storage/log/shard_log.h"
 
@@ -341,16 +342,34 @@ static enum status write_rest(struct recovery *recovery, struct shard_log *log, 
     return status;
 }
 
+/* The shard has left this disk and come back, so the journal has all its batches, and its files may
+ * be the former replica's. But only the first snapshot knows the producers of expired batches. It
+ * describes what is committed, so it is right whichever replica wrote it. */
+static enum status clear_directory(struct recovery *recovery, const struct shard_log *log)
+{
+    struct store *store = recovery->store;
+    const struct recovering *r = log->recovering;
+    uint64_t shard = log->journal.id, start = log->log_start;
+    struct buf table = {0};
+    bool has_table = start > 0 && r->batch.count > 0 && r->batch.item[0].base == start &&
+                     log_producers_read(store->disk, store->dir, shard, start, &table) == STATUS_OK;
+    recovery->changed = true;
+    enum status status = id_list_has(&recovery->kept, shard) ? log_dir_quarantine(store, shard, 0)
+                                                             : log_dir_remove(store, shard);
+    if (status == STATUS_OK && has_table) {
+        char dir[STORE_PATH_BYTES];
+        log_path_shard(dir, store->dir, shard);
+        (void)store->disk->mkdir(store->disk->context, dir);
+        log_producers_write(store->disk, store->dir, shard, start, buf_bytes(&table));
+    }
+    buf_release(&table);
+    return status;
+}
+
 enum status recovery_cut(struct recovery *recovery, struct shard_log *log)
 {
     struct recovering *r = log->recovering;
-    enum status status = STATUS_OK;
-    if (r->fresh) {
-        uint64_t shard = log->journal.id;
-        recovery->changed = true;
-        status = id_list_has(&recovery->kept, shard) ? log_dir_quarantine(recovery->store, shard, 0)
-                                                     : log_dir_remove(recovery->store, shard);
-    }
+    enum status status = r->fresh ? clear_directory(recovery, log) : STATUS_OK;
     uint32_t count;
     struct located end = recovering_files_end(r, &count);
     if (status == STATUS_OK) {

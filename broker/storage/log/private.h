@@ -145,9 +145,10 @@ struct op {
     struct log_point point; /* OP_WRITE: after the batch. OP_CUT: where the log ends then */
     uint32_t bytes;
     enum op_type type;
-    bool cached;  /* OP_WRITE: it will be read soon */
-    bool bulk;    /* OP_WRITE: it may stay in `extent` */
-    bool expired; /* OP_UNLINK: it lies below the log start, so its files may go later */
+    bool cached;   /* OP_WRITE: it will be read soon */
+    bool bulk;     /* OP_WRITE: it may stay in `extent` */
+    bool expired;  /* OP_UNLINK: it lies below the log start, so its files may go later */
+    bool is_first; /* OP_PRODUCERS of an installed copy: no replay could make that table again */
     struct extent extent;
 };
 

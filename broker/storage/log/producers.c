@@ -87,6 +87,7 @@ enum status shard_log_put_producers(struct shard_log *log, uint64_t base, struct
                     .shard = log->journal.id,
                     .segment = segment,
                     .data = copy,
+                    .is_first = segment == log->segment[0],
                     .point = {.end = base}};
     log_ops_push(log->store, &op);
     return STATUS_OK;
