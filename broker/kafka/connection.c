@@ -230,6 +230,9 @@ enum status kafka_admit(struct kafka_connection *connection, const char *princip
             return status;
         }
     }
+    if (!connection->is_admitted) {
+        connection->login_version = route_version(connection->kafka->broker->route);
+    }
     connection->is_admitted = true;
     c->admitted_until_ms = until_ms;
     c->is_bare = false;

@@ -67,8 +67,9 @@ struct kafka_connection {
     char source[NET_SOURCE_BYTES];         /* the client's address, without its port */
     const struct door *door;               /* by which it came in; may be NULL */
     void *state[KAFKA_PARTS];
-    bool is_admitted; /* by kafka_admit() */
-    bool is_closed;   /* no further request comes, and responses go nowhere */
+    uint64_t login_version; /* of the metadata, at the first kafka_admit() */
+    bool is_admitted;       /* by kafka_admit() */
+    bool is_closed;         /* no further request comes, and responses go nowhere */
 };
 
 struct kafka_request {

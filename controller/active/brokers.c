@@ -61,6 +61,10 @@ static void row_changed(struct controller *c, uint32_t id)
 {
     const struct db_broker *row = watch_broker(c->watch, id);
     struct client *client = brokers_client(c, id);
+    struct liveness_broker *known = liveness_get(&c->liveness, id);
+    if (row != NULL && known != NULL && !row->alive) {
+        known->dead_version = db_meta(c->db)->version;
+    }
     if (row != NULL && client != NULL && !row->alive && row->boot == client->boot &&
         row->mode != DB_BROKER_REMOVED) {
         liveness_given_up(&c->liveness, controller_now(c), id, client);

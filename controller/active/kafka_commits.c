@@ -167,6 +167,15 @@ static void answer_tool(struct controller *c, struct session_call *call, struct 
     }
 }
 
+/* A client sends offset 2 to a broker that freezes, and then commits 3 through the group's next
+ * coordinator. When the first one wakes up, it must not set the offset back. */
+static bool may_be_abandoned(const struct controller *c, const struct session_call *call,
+                             const Weir__KafkaGroupControl *in)
+{
+    const struct liveness_broker *broker = liveness_get(&c->liveness, call->caller.id);
+    return broker != NULL && in->login_version < broker->dead_version;
+}
+
 void kafka_commits_take(struct controller *c, struct session_call *call,
                         const Weir__KafkaGroupControl *in)
 {
@@ -175,6 +184,10 @@ void kafka_commits_take(struct controller *c, struct session_call *call,
         return;
     }
     bool is_tool = call->caller.role != RPC_ROLE_BROKER;
+    if (!is_tool && may_be_abandoned(c, call, in)) {
+        session_reply_error(call, STATUS_STALE, NULL, "the broker has been dead since the login");
+        return;
+    }
     Weir__KafkaCommit commit = WEIR__KAFKA_COMMIT__INIT, *commits[] = {&commit};
     commit.group = in->group;
     commit.generation = is_tool ? -1 : in->generation;

@@ -89,6 +89,7 @@ enum status liveness_up(struct liveness *liveness, uint64_t now_ms, uint32_t id,
     *broker = (struct liveness_broker){
         .id = id,
         .zone = broker->zone,
+        .dead_version = broker->dead_version,
         .disk_gen = disk_gen,
         .boot = boot,
         .here = true,

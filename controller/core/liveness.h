@@ -47,10 +47,11 @@ struct liveness_broker {
     bool consented; /* the budget does not protect it */
     bool removed;   /* from the cluster: its death is no loss, and not counted */
     uint64_t dead_ms;
-    uint64_t isolated_ms; /* since when others reach it and we do not; 0: it is not so */
-    bool isolated_told;   /* the caller's */
-    uint64_t proposed_ms; /* the caller's: when its death was proposed */
-    bool lost;            /* had one, and lost it at lost_ms */
+    uint64_t isolated_ms;  /* since when others reach it and we do not; 0: it is not so */
+    bool isolated_told;    /* the caller's */
+    uint64_t proposed_ms;  /* the caller's: when its death was proposed */
+    uint64_t dead_version; /* the caller's: of metadata that had it dead; outlasts its return */
+    bool lost;             /* had one, and lost it at lost_ms */
     uint64_t up_ms, beat_ms, lost_ms;
     void *session; /* the caller's, while `here` */
     uint32_t reset_count;

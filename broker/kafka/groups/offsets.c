@@ -96,6 +96,7 @@ void serve_offset_commit(struct kafka_request *r)
     call.generation = in->generation_id_or_member_epoch;
     call.member = field_of_text(in->member_id);
     call.instance = field_of_text(in->group_instance_id);
+    call.login_version = r->connection->login_version;
     call.user = field_of_text(kafka_principal(r));
     KAFKA_LIST(&r->arena, out->topics, offset_commit_topic_result, in->topics.count);
     for (uint32_t i = 0; i < out->topics.count; i++) {

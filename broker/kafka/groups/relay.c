@@ -91,6 +91,11 @@ static void repeat_or_fail(struct relay *x, enum status status)
 static void on_relayed(struct session_request *attempt, const struct session_reply *reply)
 {
     struct relay *x = CONTAINER_OF(attempt, struct relay, attempt);
+    if (reply->status == STATUS_STALE) {
+        kafka_disconnect(x->r->connection, "its commits may be from before this broker's absence");
+        end_relay(x, KAFKA_NOT_COORDINATOR, NULL);
+        return;
+    }
     if (reply->status != STATUS_OK) {
         repeat_or_fail(x, reply->status);
         return;
