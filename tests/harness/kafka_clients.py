@@ -42,14 +42,16 @@ def record_batch(values, codec="none", producer=(-1, -1, -1), created_ms=None):
     return bytes(builder.build())
 
 
-def records_in(data):
-    """The records of a fetched partition's `records`. Each has an offset, a timestamp, a key, a value and headers."""
+def batches_in(data):
     from kafka.record import MemoryRecords
-    found = []
     for batch in iter(MemoryRecords(bytes(data or b"")).next_batch, None):
         expect(batch.validate_crc(), "a fetched batch has a wrong checksum")
-        found += batch
-    return found
+        yield batch
+
+
+def records_in(data):
+    """The records of a fetched partition's `records`. Each has an offset, a timestamp, a key, a value and headers."""
+    return [record for batch in batches_in(data) for record in batch]
 
 
 def scram_hello(key):
@@ -69,8 +71,8 @@ def scram_proof(key, hello, challenge):
 class Connection:
     """connection.call("Metadata", topics=None). Nothing is retried. The default version is the highest that the broker has."""
 
-    def __init__(self, address, ca=None):
-        self.socket = socket.create_connection(address, patient(30))
+    def __init__(self, address, ca=None, timeout=None):
+        self.socket = socket.create_connection(address, timeout or patient(30))
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if ca:
             self.socket = ssl.create_default_context(cafile=ca).wrap_socket(self.socket, server_hostname=address[0])

@@ -77,7 +77,7 @@ class Network:
         ip("link", "set", "lo", "up", inside=holder.pid)
         ip("addr", "add", address(name) + "/24", "dev", "eth0", inside=holder.pid)
         ip("link", "set", "eth0", "up", inside=holder.pid)
-        for offset in {"controller": (0,), "broker": (10, 30, 60)}.get(kind_of(name), ()) if self.base_port else ():
+        for offset in {"controller": (0,), "broker": (10, 20, 30, 60)}.get(kind_of(name), ()) if self.base_port else ():
             port = self.base_port + offset + number(name)
             run("iptables", "-w", "-t", "nat", "-A", "OUTPUT", "-p", "tcp", "-d", "127.0.0.1", "--dport", str(port),
                 "-j", "DNAT", "--to", f"{address(name)}:{port}")

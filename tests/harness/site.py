@@ -16,6 +16,7 @@ from .world import CONTROLLER_SETTINGS, World, is_there
 
 WORKER_KINDS = "delivery", "analyst", "archivist"
 SETTINGS = "loops=2", "disk-reserve=48MiB", "journal-file-bytes=4MiB", "journal-files=4", "ring-bytes=4MiB", "block-bytes=512KiB"
+KAFKA_HOST = "127.0.0.1"  # which the certificates name
 FOREVER_MS = 10 ** 9
 CLONE_NEWNS, CLONE_NEWNET = 0x20000, 0x40000000
 
@@ -51,9 +52,11 @@ class Site(World):
 
     small = SETTINGS, (*CONTROLLER_SETTINGS, "topic-shards=2")  # of brokers and controllers; a benchmark does without them
 
-    def __init__(self, bin_dir, directory, older=None, workers=2, brokers=3, disks=2, slow_disks=False, settings=(), controller_settings=()):
+    def __init__(self, bin_dir, directory, older=None, workers=2, brokers=3, disks=2, slow_disks=False, settings=(), controller_settings=(),
+                 kafka=False):
         super().__init__(bin_dir, directory, 7400, brokers, older, [f"{kind}-{i}" for kind in WORKER_KINDS for i in range(1, workers + 1)],
-                         deliveries=workers, analysts=workers, archivists=workers, settings=merged(*self.small[0], *settings),
+                         deliveries=workers, analysts=workers, archivists=workers, kafka=kafka,
+                         settings=merged(*self.small[0], *[f"kafka-advertised={KAFKA_HOST}"] * kafka, *settings),
                          controller_settings=merged(*self.small[1], *controller_settings))
         self.certs, self.disks, self.may_exit, self.older = pathlib.Path(self.dir, "certs"), {}, set(), older
         self.links, self.slow_disks = Links(self.network), slow_disks
@@ -140,6 +143,13 @@ class Site(World):
         """Changes keys of NAME's configuration; None removes one."""
         self.write(name, "config", *(f"{key} = {value}" for key, value in (self.configuration(like or name) | changes).items() if value is not None))
 
+    def listen_for_kafka(self, name):
+        self.edit(name, {"kafka-listen-port": self.base_port + 20 + number(name), "kafka-advertised": KAFKA_HOST})
+
+    @property
+    def kafka_bootstrap(self):
+        return ",".join(f"{KAFKA_HOST}:{self.base_port + 20 + number(name)}" for name in self.names_of("broker"))
+
     def new_disk(self, name):
         path = pathlib.Path(self.data(name), f"disk{len(list(pathlib.Path(self.data(name)).glob('disk*'))) + 1}")
         path.mkdir(parents=True)
@@ -194,6 +204,8 @@ class Site(World):
         self.edit(name, {"id": new, "data-dir": self.data(name), "cert-file": f"{self.certs}/{name}.crt", "key-file": f"{self.certs}/{name}.key"}, like)
         if kind == "broker":
             self.edit(name, {"listen-port": port + 10, "kinesis-listen-port": port + 30})
+            if "kafka-listen-port" in self.configuration(like):
+                self.listen_for_kafka(name)
             self.set_disks(name, [self.new_disk(name) for _ in self.disks[like]])
         else:
             self.edit(name, {"listen-port": port, "join": "true", "controllers": ",".join(map(self.member, [*self.names_of(kind), name]))})

@@ -45,7 +45,7 @@ class System(contextlib.ExitStack):
         self.errors, self.bugs = {}, []  # the last error of each thread; exceptions that no fault explains
         self.threads, self.children, self.clients, self.paused = [], [], {}, set()
         self.lock, self.local, self.over, self.watched = threading.Lock(), threading.local(), threading.Event(), set()
-        self.counts = Counts(self)
+        self.counts, self.kafka = Counts(self), None  # a KafkaLoad, if that workload runs
         self.may_report_gap = set()  # the names of flows that lose nothing, but cannot know that
         self.calling = set()  # the names of the threads that are in a call
         self.watched_from, self.tolerated = {}, set(TOLERATED)
@@ -57,11 +57,13 @@ class System(contextlib.ExitStack):
         return "--s3", f"http://{HUB}:{self.servers['store'].server_port}", "--region", "us-east-1", "--path-style"
 
     def start(self, workloads=WORKLOADS):
+        """More can be started later."""
+        running = len(self.threads)
         with mock.patch.dict(self.site.env, PATH=f"{self.site.older or self.site.bin}:{self.site.env['PATH']}"):
             for workload in workloads:
                 workload(self)
         self.callback(self.stop)
-        for thread in self.threads:
+        for thread in self.threads[running:]:
             thread.start()
         self.settle()
 
@@ -69,7 +71,10 @@ class System(contextlib.ExitStack):
         self.over.set()
         self.restart_clients()
         for thread in self.threads:
-            thread.join()
+            thread.join(patient(RECOVERY_S))
+        expect(not self.calling, f"{self.calling} do not end")
+        if self.kafka:
+            self.kafka.close()
 
     def note(self, text):
         print(f"{time.monotonic() - self.began:6.1f} s  {text}", flush=True)
@@ -170,11 +175,13 @@ class System(contextlib.ExitStack):
             self.clients.clear()
             while self.children:
                 self.children.pop().kill()
+        if self.kafka:
+            self.kafka.renew()
 
     def pause_all(self):
         """Returns when no item is on its way to the cluster."""
         self.paused.add("all")
-        wait_until(lambda: not any(f"to {name}" in self.calling for name in self.sources), RECOVERY_S, "a source does not pause")
+        wait_until(lambda: not any(name.startswith("to ") for name in self.calling.copy()), RECOVERY_S, "a source does not pause")
 
     def marks(self):
         """{flow: the number of items sent so far}"""
@@ -188,7 +195,8 @@ class System(contextlib.ExitStack):
         return [name for name in DELIVERIES if name in self.flows]
 
     def may_deliver_again(self, marks):
-        for name in self.deliveries():
+        """The checkpoints since these marks may be lost."""
+        for name in self.deliveries() + ["kafka-group"] * bool(self.kafka):
             self.flows[name].may_repeat.update(self.since(marks, name))
 
     def health(self):
@@ -256,6 +264,8 @@ class System(contextlib.ExitStack):
         self.watch(self.flows, is_behind, RECOVERY_S, "flows lose items or stand still")
         if found := {name: violations for name, flow in self.flows.items() if (violations := flow.violations(marks[name]))}:
             raise Failed(self.describe("guarantees are broken", found))
+        if self.kafka and (found := self.kafka.violations()):
+            raise Failed(self.describe("Kafka's guarantees are broken", {"kafka": {kind: (len(cases), cases[:3]) for kind, cases in found.items()}}))
         self.note("flows have caught up")
         return marks
 
@@ -277,7 +287,8 @@ class System(contextlib.ExitStack):
         seen = set()
         self.catch_up()
         wait_until(is_healthy, RECOVERY_S, lambda: self.describe("all flows, but health is not green", {}), every=3)
-        self.counts.compare(RECOVERY_S)
+        with self.kafka.idle() if self.kafka else contextlib.nullcontext():
+            self.counts.compare(RECOVERY_S)
         self.site.wait_safe()
         self.site.no_reports()
         self.note("healthy")

@@ -6,11 +6,14 @@ import pathlib
 import re
 import select
 
+from .base import wait_for
 from .checkers import KEYS, Guarantee, key_of, wrong_totals
 from .clients import ACCOUNT
 from .iceberg import Lakehouse
+from .kafka_load import PARTITIONS, TOPIC, KafkaLoad, of_source
 from .network import HUB
 from .postgres import Postgres
+from .retries import attempt
 
 AT_LEAST_ONCE, ONCE, ORDERED = Guarantee.AT_LEAST_ONCE, Guarantee.ONCE, Guarantee.ORDERED
 WORKLOADS = []
@@ -107,6 +110,17 @@ def archived(s):
 def consumer(s):
     flow = s.flow("consumer", s.sources["encrypted"], ORDERED, ["app/billing"])
     s.follow(flow, "weir", "consume", "billing", "encrypted", "--quiet")
+
+
+@workload
+def kafka(s):
+    """After an upgrade the stream exists, and has a record that is not in the topic."""
+    if not s.site.older:
+        s.site.create(TOPIC, PARTITIONS)
+    wait_for("the switch", 60, lambda: attempt(lambda: s.site.run(f"{s.site.bin}/weirctl", "stream", "kafka", TOPIC, "on"), "older version"))
+    s.kafka = KafkaLoad(s)
+    flow = s.flow("kafka-native", s.sources["kafka"], ONCE | ORDERED)
+    s.repeat(flow.name, lambda: flow.replace(of_source(flow.source, map(str.encode, read_stream(s, TOPIC)))), only_when_watched=True)
 
 
 @workload

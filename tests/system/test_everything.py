@@ -22,9 +22,13 @@ SEQUENCES, SEQUENCE_ENTRIES = 20, 10
 UPGRADED = [release for release in releases() if commit_of(release)[0] and includes(release, "bc0af23f")] or releases()[-1:]
 # For 1.0 and earlier, which lack these deliveries, and for the default tier, which lacks their servers.
 WITHOUT_TABLES = [load for load in workloads.WORKLOADS if load not in (workloads.postgres, workloads.iceberg)]
+# With Kafka's clients alone, a cluster meets more of these in the same time.
+KAFKA_ENTRIES = ("kill_broker", "kill_controller", "freeze_broker", "freeze_controller", "isolate_broker", "isolate_controller", "power_cut",
+                 "partition_controller_from_brokers", "partition_broker_from_brokers", "full_disks", "lost_disk", "empty_broker", "restart_brokers",
+                 "move_leaders", "move_between_groups", "decommission_broker", "trim_topic", "clock_of_broker")
 SLIPS = 3  # in a sequence of the careless operator, which has a plain stream and one of these:
 LIGHT_LOADS = ([workloads.encrypted, workloads.consumer], [workloads.queues], [workloads.topics], [workloads.aggregated, workloads.table],
-               [workloads.archived, workloads.delivery, workloads.sql])
+               [workloads.archived, workloads.delivery, workloads.sql], [workloads.kafka])
 
 
 @contextlib.contextmanager
@@ -33,8 +37,8 @@ def running(bin_dir, seed=FIRST_SEED, older=None, loads=workloads.WORKLOADS, sha
         pytest.skip("needs root to make network namespaces")
     directory = tempfile.mkdtemp(prefix="weir-system-")
     try:
-        workers = 2 if loads in (workloads.WORKLOADS, WITHOUT_TABLES) else 1
-        with Site(bin_dir, directory, older, workers, slow_disks=bool(shape)) as site, System(site, seed) as system:
+        workers = 2 if workloads.functions in loads else 1
+        with Site(bin_dir, directory, older, workers, slow_disks=bool(shape), kafka=workloads.kafka in loads) as site, System(site, seed) as system:
             site.shape(shape)
             system.note(f"seed {seed}, in {directory}")
             system.start(loads)
@@ -48,7 +52,7 @@ def meet(bin_dir, names, seed=FIRST_SEED, loads=workloads.WORKLOADS):
     names = sorted(names, key="upgrade".__ne__)  # the other entries are not to test the old release
     print(f"WEIR_TEST_SEED={seed} WEIR_TEST_ENTRIES={','.join(names)}")
     older = programs_of(UPGRADED[seed % len(UPGRADED)]) if "upgrade" in names else None
-    with running(bin_dir, seed, older, WITHOUT_TABLES if older else loads) as system:
+    with running(bin_dir, seed, older, [load for load in WITHOUT_TABLES if load is not workloads.kafka] if older else loads) as system:
         for name in names:
             system.note(f"ENTRY {name}")
             ENTRIES[name](system)
@@ -72,6 +76,12 @@ def test_entry(bin_dir, name):
 def test_sequence(bin_dir, index):
     seed = FIRST_SEED + index
     meet(bin_dir, random.Random(seed).sample(sorted(ENTRIES), SEQUENCE_ENTRIES), seed)
+
+
+@pytest.mark.parametrize("index", range(2))
+def test_kafka_alone(bin_dir, index):
+    seed, entries = FIRST_SEED + index, os.environ.get("WEIR_TEST_ENTRIES")
+    meet(bin_dir, entries.split(",") if entries else random.Random(seed).sample(KAFKA_ENTRIES, len(KAFKA_ENTRIES)), seed, [workloads.kafka])
 
 
 def test_far_zones(bin_dir):

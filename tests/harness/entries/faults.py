@@ -66,7 +66,7 @@ def kill_all_controllers(s):
     names = s.site.names_of("controller")
     s.site.kill(*names)
     s.is_down()
-    s.goes_on(but=s.flows.keys() - {"jobs", "steps.fifo", "stream-queue"})  # the others start clients or renew leases
+    s.goes_on(but=s.flows.keys() - {"jobs", "steps.fifo", "stream-queue", "kafka"})  # the others start clients or renew leases
     s.site.start(*names)
 
 

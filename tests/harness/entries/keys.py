@@ -7,6 +7,7 @@ import time
 
 from ..base import expect, patient, wait_for
 from ..clients import client, unique
+from ..kafka_load import DENIALS as KAFKA_DENIALS
 from ..network import address, number
 from ..site import WORKER_KINDS
 from ..workloads import arn
@@ -114,9 +115,12 @@ def rotate_ring_keys(s):
 
 def replace_access_key(s):
     s.tolerated.add("access key was disabled or deleted")  # ends the long polls that began with the old key
+    s.tolerated.update(KAFKA_DENIALS)
     old, new = s.site.env["AWS_ACCESS_KEY_ID"], s.site.json("weirctl", "key", "create", "--name", "admin")
     s.site.env.update(AWS_ACCESS_KEY_ID=new["access_key_id"], AWS_SECRET_ACCESS_KEY=new["secret_access_key"])
     s.restart_clients()
+    if s.kafka:
+        s.kafka.wait_renewed()
     s.ctl("key", "disable", old)
     s.goes_on()
     s.ctl("key", "delete", old)

@@ -3,8 +3,10 @@ import os
 import pathlib
 import shutil
 
+from .. import workloads
 from ..base import expect, wait_for
 from ..clients import unique
+from ..kafka_load import PARTITIONS, TOPIC
 from ..site import WORKER_KINDS
 
 
@@ -18,12 +20,18 @@ def _try_canaries(s):
 
 
 def upgrade(s):
-    """The site has begun with an earlier release. A first attempt is rolled back."""
+    """The site has begun with an earlier release. A first attempt is rolled back. Kafka's clients come when all is upgraded."""
+    s.site.create(TOPIC, PARTITIONS)
+    s.site.run("weir", "put", TOPIC, stdin="before the switch")
     s.ctl("controller", "backup", "--out", f"{s.site.work}/{unique('backup')}")
     _try_canaries(s)
     active = s.site.active_controller()
     for name in [*s.site.names_of("broker"), *sorted(s.site.names_of("controller"), key=active.__eq__), *s.site.names_of(WORKER_KINDS)]:
         s.site.wait_safe()
+        if name.startswith(("broker", "controller")):
+            expect(s.ctl("stream", "kafka", TOPIC, "on", check=False).returncode != 0, f"a stream has become a topic before {name} is upgraded")
+        if name.startswith("broker"):
+            s.site.listen_for_kafka(name)
         s.site.upgrade(name)
         wait_for(f"{name} runs the new program", 20, lambda name=name: s.site.is_upgraded(name))
         if name.endswith("-1"):
@@ -31,6 +39,7 @@ def upgrade(s):
     if "sql upgrade" in s.ctl("sql", "describe", "totals").stdout:
         wait_for("health advises the new SQL rules", 60, lambda: any(finding["code"] == "sql_old_rules" for finding in s.health()["findings"]))
         s.ctl("sql", "upgrade", "totals")
+    s.start([workloads.kafka])
 
 
 def restart_brokers(s):
@@ -39,8 +48,40 @@ def restart_brokers(s):
 
 
 def move_leaders(s):
-    for shard in s.site.shards("archived"):
-        s.ctl("leader", "move", "archived", shard["id"], s.rng.choice([replica["broker"] for replica in shard["replicas"] if not replica["leader"]]))
+    for stream in ["archived"] * ("archived" in s.flows) + [TOPIC]:
+        for shard in s.site.shards(stream):
+            s.ctl("leader", "move", stream, shard["id"], s.rng.choice([replica["broker"] for replica in shard["replicas"] if not replica["leader"]]))
+
+
+def move_between_groups(s):
+    """Each disk is a group. Every replica of a broker that leads a partition moves to another."""
+    name = s.site.shards(TOPIC)[0]["leader"]
+    for disk in s.site.disks[name]:
+        s.ctl("disk", "drain", name, disk)
+        s.goes_on()
+        s.ctl("disk", "undrain", name, disk)
+    s.ctl("rebalance")
+
+
+def trim_topic(s):
+    """Then a new replica leads, which knows the oldest producer only from a snapshot."""
+    def is_trimmed():
+        s.flows["kafka-native"].may_lose.update(range(s.kafka.source.sent))
+        s.kafka.fill(0, 512 << 10)
+        s.catch_up()
+        return s.kafka.firsts()[0] > first
+    first = s.kafka.firsts()[0]
+    s.kafka.history.may_trim[0] = float("inf")
+    s.ctl("stream", "retention-size", TOPIC, "1MiB")
+    wait_for("records expire", 180, is_trimmed)
+    s.ctl("stream", "retention-size", TOPIC, "none")
+    s.kafka.history.may_trim[0] = s.kafka.ends()[0]
+    shard = s.site.shards(TOPIC)[0]
+    s.site.kill(name := s.rng.choice([replica["broker"] for replica in shard["replicas"]]))
+    s.site.wipe(name)
+    s.site.start(name)
+    s.settle()
+    s.ctl("leader", "move", TOPIC, shard["id"], name)
 
 
 def reshard(s):
