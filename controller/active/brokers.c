@@ -123,6 +123,34 @@ static bool has_to_wait(struct controller *c, struct session_call *call,
     return true;
 }
 
+static void propose_registration(struct controller *c, struct session_call *call,
+                                 Weir__RegisterBroker *in)
+{
+    ((struct client *)session_data(call->session))->knows_archive = in->knows_archive;
+    ((struct client *)session_data(call->session))->knows_queues = in->knows_queues;
+    ((struct client *)session_data(call->session))->knows_rights = in->knows_rights;
+    Weir__CmdRegisterBroker registration;
+    weir__cmd_register_broker__init(&registration);
+    registration.broker = in->broker;
+    registration.boot = in->boot;
+    registration.disk = in->disk;
+    brokers_spell_zone(c, in->zone);
+    registration.zone = in->zone;
+    registration.address = in->address;
+    registration.process = in->process;
+    registration.disks = in->disks;
+    registration.n_disks = in->n_disks;
+    if (command_version_is_known(c, COMMAND_VERSION_7)) { /* else the broker asks again */
+        registration.kafka_listeners = in->kafka_listeners;
+    }
+    if (!admission_rejects(c, call, in, &registration) &&
+        !stamps_reject_displaced(c, call, in, &registration) &&
+        !disks_reject(c, call, &registration) && !stamps_reject(c, call, in, &registration)) {
+        command_for_call(c, call, &COMMAND(REGISTER_BROKER, register_broker, &registration), 1,
+                         answer_register);
+    }
+}
+
 void handle_register_broker(struct controller *c, struct session_call *call,
                             Weir__RegisterBroker *in)
 {
@@ -172,29 +200,7 @@ void handle_register_broker(struct controller *c, struct session_call *call,
             "this cluster has had Kafka topics, whose records the older version of broker-%u cannot read: upgrade it",
             in->broker);
     } else if (!has_to_wait(c, call, in)) {
-        ((struct client *)session_data(call->session))->knows_archive = in->knows_archive;
-        ((struct client *)session_data(call->session))->knows_queues = in->knows_queues;
-        ((struct client *)session_data(call->session))->knows_rights = in->knows_rights;
-        Weir__CmdRegisterBroker registration;
-        weir__cmd_register_broker__init(&registration);
-        registration.broker = in->broker;
-        registration.boot = in->boot;
-        registration.disk = in->disk;
-        brokers_spell_zone(c, in->zone);
-        registration.zone = in->zone;
-        registration.address = in->address;
-        registration.process = in->process;
-        registration.disks = in->disks;
-        registration.n_disks = in->n_disks;
-        if (command_version_is_known(c, COMMAND_VERSION_7)) { /* else the broker asks again */
-            registration.kafka_listeners = in->kafka_listeners;
-        }
-        if (!admission_rejects(c, call, in, &registration) &&
-            !stamps_reject_displaced(c, call, in, &registration) &&
-            !disks_reject(c, call, &registration) && !stamps_reject(c, call, in, &registration)) {
-            command_for_call(c, call, &COMMAND(REGISTER_BROKER, register_broker, &registration), 1,
-                             answer_register);
-        }
+        propose_registration(c, call, in);
     }
 }
 
