@@ -27,6 +27,7 @@ from .workloads import DELIVERIES, WORKLOADS
 PERIOD_S = 1  # between two calls of each producer and reader
 NAMED_S = 60  # until health names a flow that stands still
 RECOVERY_S = 90
+STOP_S = 90  # until a thread ends its last call
 # What a load goes on through at any time, beside unavailability: a frozen broker's time limit, a broker that has just started
 # and has no metadata yet, and two of our own. An entry adds the errors that it causes to System.tolerated.
 TOLERATED = "body came too slowly", "UnrecognizedClient", "InvalidClientTokenId", "entries of a batch failed", "the test is over"
@@ -71,7 +72,7 @@ class System(contextlib.ExitStack):
         self.over.set()
         self.restart_clients()
         for thread in self.threads:
-            thread.join(patient(RECOVERY_S))
+            thread.join(patient(STOP_S))
         expect(not self.calling, f"{self.calling} do not end")
         if self.kafka:
             self.kafka.close()
