@@ -48,6 +48,14 @@ MUTANTS = {
         unit("broker/storage/log/holes")),
     "TIP_UNCONFIRMED": Mutant(
         "broker/cluster/peers/tips.c", "tip_verdict(&entry->votes)", "TIP_LEADS", unit("broker/cluster/peers/tips")),
+    "REFERS_TO_UNCONFIRMED_TIP": Mutant(
+        "broker/stream/api/referral.c", "wish->is_confirmed || api_knows_tip(api, shard)", "true", unit("broker/stream/api/referral")),
+    "REFERS_TO_UNCOMMITTED_SEAL": Mutant(
+        "broker/stream/api/referral.c", "shard->sealed ? shard->seal_end : 0", "shard->seal_end", unit("broker/stream/api/referral")),
+    "REFERRED_TIP_ASSUMED": Mutant(
+        "broker/stream/api/referral.c", "message.ended || referral->tip", "true", unit("broker/stream/api/referral")),
+    "REFERRED_END_TOO_EARLY": Mutant(
+        "broker/stream/api/referral.c", " && result->next_offset >= referral->seal_end", "", unit("broker/stream/api/referral")),
     "APPEND_TIME_UNCLAMPED": Mutant(
         "broker/server/health.c", "cluster_clock_clamped_ms(h->clock, now(h), net_wall_ms())", "net_wall_ms()",
         "bin/weir-broker", "python3 tests/integration/bad_days.py --bin {bin} --only clock_ahead"),

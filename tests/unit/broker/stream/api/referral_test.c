@@ -170,6 +170,64 @@ TEST(a_tip_is_claimed_only_if_the_leader_knew_it_and_the_follower_reaches_it)
     bench_close(&b);
 }
 
+TEST(a_leader_that_cannot_confirm_its_leadership_refers_to_no_tip)
+{
+    struct bench b;
+    bench_open(&b);
+    put_batch(&b, world_batch(RECORDS, 0, 0, 0));
+    fake_turn_last(1); /* 0 means never */
+    assert_true(read_at(&b, 1, get_records(1)).referral.tip);
+
+    b.world.broker[1].cut = true;
+    b.heard = false;
+    world_elect(&b.world, 3, 2);
+    fake_turn_last(b.world.now_ms + API_TIP_MS + 1); /* the world has a clock of its own */
+    Weir__ReadReferral referral = read_at(&b, 1, get_records(1)).referral;
+    assert_int_equal(referral.commit, 1 + RECORDS);
+    assert_false(referral.tip);
+    bench_close(&b);
+}
+
+TEST(a_referral_names_a_seal_only_once_it_is_committed)
+{
+    struct bench b;
+    bench_open(&b);
+    put_batch(&b, world_batch(RECORDS, 0, 0, 0));
+    struct shard *leader = world_shard(&b.world, 1);
+    b.world.broker[2].cut = b.world.broker[3].cut = true;
+    assert_int_equal(shard_seal(leader), STATUS_OK);
+    world_settle(&b.world);
+    assert_int_equal(leader->seal_end, 2 + RECORDS);
+    Weir__ReadReferral referral = read_at(&b, 1, get_records(1)).referral;
+    assert_int_equal(referral.commit, 1 + RECORDS);
+    assert_int_equal(referral.seal_end, 0); /* another leader may still truncate it */
+    bench_close(&b);
+}
+
+TEST(a_follower_reports_the_end_only_when_it_has_reached_the_seal)
+{
+    struct bench b;
+    bench_open(&b);
+    put_batch(&b, world_batch(RECORDS, 0, 0, 0));
+    b.world.broker[2].cut = true;
+    put_batch(&b, world_batch(RECORDS, 0, 0, 0));
+    assert_int_equal(shard_seal(world_shard(&b.world, 1)), STATUS_OK);
+    world_settle(&b.world);
+    Weir__ReadReferral referral = read_at(&b, 1, get_records(1)).referral;
+    assert_int_equal(referral.seal_end, 2 + 2 * RECORDS);
+    Weir__ReadReply lagging = read_referred(&b, 1, referral).reply;
+    assert_int_equal(lagging.next_offset, 1 + RECORDS);
+    assert_false(lagging.ended || lagging.tip);
+
+    Weir__Read message = get_records(1);
+    message.referral = &referral;
+    referral.tip = false; /* the end needs no confirmation */
+    Weir__ReadReply whole = read_at(&b, 3, message).reply;
+    assert_int_equal(whole.next_offset, referral.seal_end);
+    assert_true(whole.ended && whole.tip);
+    bench_close(&b);
+}
+
 TEST(a_referral_holds_only_in_its_epoch_and_only_for_brokers)
 {
     struct bench b;
