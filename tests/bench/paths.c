@@ -101,6 +101,8 @@ static void calls(void)
                      200);
     (void)snprintf(iterator, sizeof(iterator), "%s", testbed_text(&testbed, "ShardIterator"));
     for (int i = 0; i < CALLS; i++) {
+        /* An iterator no younger than the broker's first GetRecords is checked for a rollback. */
+        testbed.world.wall_ms++;
         assert_int_equal(testbed_call(&testbed, "PutRecords", "%s", body), 200);
         assert_int_equal(testbed_count(&testbed, "\"SequenceNumber\""), RECORDS);
         assert_int_equal(testbed_call(&testbed, "GetRecords",
