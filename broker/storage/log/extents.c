@@ -179,6 +179,14 @@ static void read_ahead(struct extents *x, struct view *view, uint32_t index)
     }
 }
 
+void extents_read_no_further(struct extents *x, int fd)
+{
+    struct view *view = view_of(x, fd);
+    if (view != NULL) {
+        view->ahead = view->count;
+    }
+}
+
 /* What lies in a file that is gone reads as zeros, which no checksum accepts. */
 static ssize_t read_extent(struct extents *x, struct view *view, const struct extent *extent,
                            void *to, size_t size, uint64_t skip)

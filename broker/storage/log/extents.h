@@ -54,6 +54,8 @@ NODISCARD enum status extents_peek(struct extents *x, uint64_t shard, uint64_t b
 
 /* Whether there are bulk files, or were: then the directory's format says so. */
 bool extents_in_use(const struct extents *x);
+/* Reads of the open segment `fd` ask for no batches ahead. */
+void extents_read_no_further(struct extents *x, int fd);
 /* Makes DIR/bulk. Afterwards extents_refer() may be called. */
 NODISCARD enum status extents_begin(struct extents *x);
 

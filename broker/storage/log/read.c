@@ -201,6 +201,10 @@ static void read_run(struct task *task)
         job->status = job->status == STATUS_NOT_FOUND ? STATUS_CORRUPT : job->status;
         return;
     }
+    /* A look at one batch, as for the check of an iterator: another replica may serve what follows. */
+    if (job->max_bytes == BATCH_HEADER_BYTES) {
+        extents_read_no_further(job->store->extents, scan.fd);
+    }
     uint64_t start = job->has_start ? job->start : start_from_file(job);
     scan_from(job, &scan, start);
     bool is_hinted = scan.has_point;

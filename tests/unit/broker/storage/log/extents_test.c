@@ -41,6 +41,39 @@ TEST(large_batches_stay_where_the_journal_has_them)
     fixture_release(&f);
 }
 
+static atomic_uint bulk_opens;
+
+static int open_counted(void *context, const char *path, int flags)
+{
+    bulk_opens += strstr(path, "/bulk/") != NULL ? 1 : 0;
+    return disk_os()->open(context, path, flags);
+}
+
+/* Reading ahead opens the bulk files again. */
+static unsigned opens_for_read(struct store_fixture *f, struct shard_log *log, size_t max_bytes)
+{
+    struct log_read read = {.log = log, .offset = BATCHES, .end = UINT64_MAX, .max_bytes = max_bytes};
+    bulk_opens = 0;
+    assert_int_equal(fixture_read(f, &read), STATUS_OK);
+    assert_int_equal(read.next, BATCHES + 2);
+    buf_release(&read.data);
+    return bulk_opens;
+}
+
+TEST(a_look_at_one_batch_reads_nothing_ahead)
+{
+    struct store_fixture f;
+    struct disk disk = *disk_os();
+    disk.open = open_counted;
+    fixture_init(&f);
+    f.options.disk = &disk;
+    open_with_bulk(&f);
+    struct shard_log *log = fixture_create(&f, 1);
+    fill(&f, &log, 1, BATCHES);
+    assert_true(opens_for_read(&f, log, 1) < opens_for_read(&f, log, PAYLOAD));
+    fixture_release(&f);
+}
+
 TEST(small_batches_are_copied_and_leave_no_bulk_files)
 {
     struct store_fixture f;
