@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/mman.h>
 
+#include "base/array.h"
 #include "base/minmax.h"
 #include "broker/storage/log/private.h"
 
@@ -92,6 +93,14 @@ uint32_t shard_log_cached(struct shard_log *log, uint64_t offset, uint64_t end, 
         out[i].bytes.data = cache_at(log->store, out[i].position);
     }
     return count;
+}
+
+uint64_t shard_log_next_cached(struct shard_log *log, uint64_t offset)
+{
+    struct tail *cached = &log->cached;
+    tail_prune(cached, cache_low(log->store));
+    ARRAY_SEARCH(uint32_t, index, cached->ring.count, tail_at(cached, index)->base <= offset);
+    return index < cached->ring.count ? tail_at(cached, index)->base : UINT64_MAX;
 }
 
 static const uint8_t *cached_bytes_at(const struct store *store, uint64_t position)

@@ -341,6 +341,8 @@ uint32_t shard_log_tail(struct shard_log *log, uint64_t offset, uint64_t end, si
 /* The same from the cache, which has what a leader wrote once for longer than the ring. */
 uint32_t shard_log_cached(struct shard_log *log, uint64_t offset, uint64_t end, size_t max_bytes,
                           struct log_batch *out, uint32_t capacity);
+/* Where the first cached batch behind `offset` begins; UINT64_MAX: there is none. */
+uint64_t shard_log_next_cached(struct shard_log *log, uint64_t offset);
 /* Whether the cache has that offset and the ring has not, while the journal is writing: a replica
  * without the copy would then probably read it from a disk that has other work. */
 bool shard_log_cache_spares_disk(struct shard_log *log, uint64_t offset);

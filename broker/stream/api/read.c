@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/minmax.h"
 #include "broker/stream/api/reply.h"
 #include "lib/archive/local.h"
 #include "proto/net/pace.h"
@@ -201,7 +202,8 @@ static void start_read(struct pending_read *p, struct shard *shard)
     struct log_read *read = &p->read;
     read->log = shard->log;
     read->offset = p->wish.offset;
-    read->end = end_of(shard, &p->wish);
+    /* The reply goes on from memory, so one batch that is missing there costs only its own read. */
+    read->end = min_u64(end_of(shard, &p->wish), shard_log_next_cached(shard->log, read->offset));
     read->max_bytes = p->wish.max_bytes;
     read->max_records = p->wish.max_records;
     read->done = read_done;

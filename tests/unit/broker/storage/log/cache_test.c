@@ -95,6 +95,9 @@ TEST(a_read_ends_at_its_limits_and_where_a_batch_is_missing)
     assert_int_equal(shard_log_cached(log, 180, 240, SIZE_MAX, batch, 4), 4);
     assert_int_equal(cached(log, 200, 220), 0); /* it followed */
     assert_int_equal(shard_log_cached(log, 220, 240, SIZE_MAX, batch, BATCHES), 10);
+    assert_int_equal(shard_log_next_cached(log, 200), 220);
+    assert_int_equal(shard_log_next_cached(log, 219), 220);
+    assert_int_equal(shard_log_next_cached(log, 238), UINT64_MAX);
     fixture_release(&f);
 }
 
