@@ -52,7 +52,8 @@ static int open_counted(void *context, const char *path, int flags)
 /* Reading ahead opens the bulk files again. */
 static unsigned opens_for_read(struct store_fixture *f, struct shard_log *log, size_t max_bytes)
 {
-    struct log_read read = {.log = log, .offset = BATCHES, .end = UINT64_MAX, .max_bytes = max_bytes};
+    struct log_read read = {
+        .log = log, .offset = BATCHES, .end = UINT64_MAX, .max_bytes = max_bytes};
     bulk_opens = 0;
     assert_int_equal(fixture_read(f, &read), STATUS_OK);
     assert_int_equal(read.next, BATCHES + 2);
