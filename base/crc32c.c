@@ -14,7 +14,21 @@
 #    include <sys/auxv.h>
 #endif
 
+#define POLYNOMIAL 0x82f63b78u /* the highest bit is x^0 */
+
 static uint32_t table[8][256];
+static uint32_t zeroes_factor[64]; /* [i]: by which 2^i zero bytes multiply a remainder */
+
+/* Of two polynomials, modulo POLYNOMIAL. */
+static uint32_t multiply(uint32_t a, uint32_t b)
+{
+    uint32_t product = 0;
+    for (; a != 0; a <<= 1) {
+        product ^= b & (0 - (a >> 31));
+        b = (b >> 1) ^ (POLYNOMIAL & (0 - (b & 1)));
+    }
+    return product;
+}
 
 static uint32_t crc_by_table(uint32_t crc, const uint8_t *data, size_t size)
 {
@@ -127,7 +141,7 @@ static void choose(void)
     for (uint32_t n = 0; n < 256; n++) {
         uint32_t crc = n;
         for (int bit = 0; bit < 8; bit++) {
-            crc = crc & 1 ? (crc >> 1) ^ 0x82f63b78u : crc >> 1;
+            crc = crc & 1 ? (crc >> 1) ^ POLYNOMIAL : crc >> 1;
         }
         table[0][n] = crc;
     }
@@ -135,6 +149,10 @@ static void choose(void)
         for (int i = 1; i < 8; i++) {
             table[i][n] = table[0][table[i - 1][n] & 0xff] ^ (table[i - 1][n] >> 8);
         }
+    }
+    zeroes_factor[0] = 1U << (31 - 8);
+    for (int i = 1; i < 64; i++) {
+        zeroes_factor[i] = multiply(zeroes_factor[i - 1], zeroes_factor[i - 1]);
     }
     crc_function = crc_by_table;
 #if defined(__x86_64__)
@@ -157,4 +175,20 @@ uint32_t crc32c(uint32_t crc, const void *data, size_t size)
         (void)pthread_once(&once, choose);
     }
     return ~crc_function(~crc, data, size);
+}
+
+/* The two results differ by what zeroes of that size make of the difference of the two starts. */
+uint32_t crc32c_again(uint32_t crc, const void *data, size_t size, uint32_t other_crc,
+                      uint32_t other_result)
+{
+    enum { SHORT_BYTES = 8192 }; /* up to here, reading is faster than multiplying */
+    if (size < SHORT_BYTES || !is_chosen) {
+        return crc32c(crc, data, size);
+    }
+    static const uint8_t zero[256];
+    uint32_t difference = crc_function(crc ^ other_crc, zero, size % sizeof(zero));
+    for (uint64_t rest = size - size % sizeof(zero); rest != 0; rest &= rest - 1) {
+        difference = multiply(difference, zeroes_factor[__builtin_ctzll(rest)]);
+    }
+    return other_result ^ difference;
 }

@@ -7,3 +7,8 @@
 
 /* crc32c(0, ...) starts; pass the result on to continue over the next bytes. */
 uint32_t crc32c(uint32_t crc, const void *data, size_t size);
+
+/* What crc32c(crc, data, size) returns, if crc32c(other_crc, data, size) has returned `other_result`.
+ * It does not read long data again, so a new header before a large payload costs little. */
+uint32_t crc32c_again(uint32_t crc, const void *data, size_t size, uint32_t other_crc,
+                      uint32_t other_result);

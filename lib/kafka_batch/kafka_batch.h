@@ -74,6 +74,9 @@ NODISCARD enum status kafka_batch_verify(struct kafka_coder *coder, struct bytes
  * of the stored batch. */
 void kafka_payload_make(const struct kafka_batch *batch, bool uses_append_time, uint8_t *at);
 
+/* The CRC-32C of all of such a payload. It follows from Kafka's own, without a pass over the records. */
+uint32_t kafka_payload_crc(struct bytes payload);
+
 /* What follows takes a decrypted payload whose CRC was checked, and the header of its batch. */
 
 /* codec_plain_bytes() gives the other number. */

@@ -5,9 +5,21 @@
 #include "base/varint.h"
 #include "lib/kafka_batch/internal.h"
 
-static void put_checksum(uint8_t *at, size_t size)
+static uint32_t crc_through_times(const uint8_t *at)
 {
-    put_be32(at + AT_CRC, crc32c(0, at + AT_ATTRIBUTES, size - AT_ATTRIBUTES));
+    return crc32c(0, at + AT_ATTRIBUTES, AT_PRODUCER_ID - AT_ATTRIBUTES);
+}
+
+/* Of a batch whose checksum is right, and stays so. */
+static void change_times(uint8_t *at, size_t size, bool uses_append_time, uint64_t max_ms)
+{
+    const uint32_t before = crc_through_times(at);
+    const unsigned others = get_be16(at + AT_ATTRIBUTES) & ~(unsigned)ATTRIBUTE_APPEND_TIME;
+    put_be16(at + AT_ATTRIBUTES,
+             (uint16_t)(others | (uses_append_time ? ATTRIBUTE_APPEND_TIME : 0)));
+    put_be64(at + AT_MAX_TIME, max_ms);
+    put_be32(at + AT_CRC, crc32c_again(crc_through_times(at), at + AT_PRODUCER_ID,
+                                       size - AT_PRODUCER_ID, before, get_be32(at + AT_CRC)));
 }
 
 void kafka_payload_make(const struct kafka_batch *batch, bool uses_append_time, uint8_t *at)
@@ -16,12 +28,15 @@ void kafka_payload_make(const struct kafka_batch *batch, bool uses_append_time, 
     put_u32(at + 4, batch->data_bytes);
     if (batch->claims_append_time != uses_append_time ||
         get_be64(at + AT_MAX_TIME) != (uint64_t)batch->created_max_ms) {
-        unsigned others = get_be16(at + AT_ATTRIBUTES) & ~(unsigned)ATTRIBUTE_APPEND_TIME;
-        put_be16(at + AT_ATTRIBUTES,
-                 (uint16_t)(others | (uses_append_time ? ATTRIBUTE_APPEND_TIME : 0)));
-        put_be64(at + AT_MAX_TIME, (uint64_t)batch->created_max_ms);
-        put_checksum(at, batch->bytes.size);
+        change_times(at, batch->bytes.size, uses_append_time, (uint64_t)batch->created_max_ms);
     }
+}
+
+uint32_t kafka_payload_crc(struct bytes payload)
+{
+    CHECK(payload.size >= KAFKA_BATCH_HEADER_BYTES);
+    return crc32c_again(crc32c(0, payload.data, AT_ATTRIBUTES), payload.data + AT_ATTRIBUTES,
+                        payload.size - AT_ATTRIBUTES, 0, get_be32(payload.data + AT_CRC));
 }
 
 int64_t kafka_payload_greatest_ms(const struct batch_header *h, struct bytes payload)
@@ -48,8 +63,7 @@ enum status kafka_payload_copy(const struct batch_header *h, struct bytes payloa
     put_be64(at + AT_BASE_OFFSET, base_offset);
     put_be32(at + AT_LEADER_EPOCH, h->epoch);
     if ((get_be16(at + AT_ATTRIBUTES) & ATTRIBUTE_APPEND_TIME) != 0) {
-        put_be64(at + AT_MAX_TIME, h->append_ms);
-        put_checksum(at, size);
+        change_times(at, size, true, h->append_ms);
     }
     return STATUS_OK;
 }
@@ -113,7 +127,7 @@ static void put_header(const struct kafka_builder *b, uint32_t offsets)
     put_be64(at + AT_MAX_TIME, b->time_ms);
     memset(at + AT_PRODUCER_ID, 0xff, AT_COUNT - AT_PRODUCER_ID); /* all three are -1 */
     put_be32(at + AT_COUNT, b->count);
-    put_checksum(at, size);
+    put_be32(at + AT_CRC, crc32c(0, at + AT_ATTRIBUTES, size - AT_ATTRIBUTES));
 }
 
 void kafka_builder_finish(struct kafka_builder *b)

@@ -42,6 +42,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (kafka_batch_verify(&coder, buf_bytes(&mended), &batch, &error) == STATUS_OK) {
         CHECK(batch.count <= KAFKA_BATCH_RECORDS_MAX && batch.data_bytes < batch.plain_bytes);
         kafka_payload_make(&batch, size % 2 == 0, mended.data);
+        CHECK(kafka_payload_crc(buf_bytes(&mended)) == crc32c(0, mended.data, size));
         read_stored(&coder, &batch, buf_bytes(&mended));
     }
     return 0;

@@ -1,6 +1,5 @@
 #include <inttypes.h>
 
-#include "base/crc32c.h"
 #include "broker/kafka/produce/private.h"
 #include "proto/codec/codec.h"
 
@@ -61,7 +60,7 @@ static void describe(const struct kafka_batch *batch, bool uses_append_time, str
 {
     out->payload = batch->bytes;
     out->header = (struct batch_header){
-        .payload_crc = crc32c(0, batch->bytes.data, batch->bytes.size),
+        .payload_crc = kafka_payload_crc(batch->bytes),
         .payload_bytes = (uint32_t)batch->bytes.size,
         .count = batch->count,
         .codec = CODEC_KAFKA,

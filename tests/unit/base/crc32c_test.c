@@ -76,3 +76,15 @@ TEST(parts_give_what_the_whole_gives)
     }
     free(data);
 }
+
+TEST(another_start_gives_what_reading_again_gives)
+{
+    enum { MOST = 3 * 1024 * 1024 };
+    uint8_t *data = random_bytes(MOST);
+    for (size_t size = 0; size <= MOST; size += size / 3 + 1) {
+        uint32_t start = (uint32_t)size * 0x9e3779b9u, known = crc32c(7, data, size);
+        assert_int_equal(crc32c_again(start, data, size, 7, known), crc32c(start, data, size));
+        assert_int_equal(crc32c_again(7, data, size, 7, known), known);
+    }
+    free(data);
+}

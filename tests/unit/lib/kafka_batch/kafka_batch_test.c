@@ -324,3 +324,26 @@ TEST(every_key_becomes_a_partition_key)
     assert_key(CONNECT_KEY("{\"schema\":{%300s},\"payload\":{", ""), "sha256:", 71);
     assert_key(CONNECT_KEY("{\"schema\":{%300s}}", ""), "sha256:", 71);
 }
+
+BATCH_TEST(checksums_that_are_derived_are_right_for_any_size)
+{
+    static const uint8_t value[100000] = {1, 2, 3};
+    const struct batch_header h = {.append_ms = 5000};
+    for (size_t size = 0; size <= sizeof(value); size += size + 1) {
+        struct kafka_builder builder = {.out = &batch, .time_ms = BASE_MS};
+        struct kafka_batch verified;
+        struct error error;
+        AUTO(buf_release) struct buf copy = {0};
+        batch.size = 0;
+        assert_int_equal(kafka_builder_add(&builder, BYTES("k"), bytes_of(value, size)), STATUS_OK);
+        kafka_builder_finish(&builder);
+        assert_int_equal(kafka_batch_verify(&coder, buf_bytes(&batch), &verified, &error),
+                         STATUS_OK);
+        kafka_payload_make(&verified, true, batch.data);
+        assert_int_equal(kafka_payload_crc(buf_bytes(&batch)), crc32c(0, batch.data, batch.size));
+        assert_int_equal(kafka_payload_copy(&h, buf_bytes(&batch), 0, &copy), STATUS_OK);
+        assert_int_equal(get_be64(copy.data + AT_MAX_TIME), h.append_ms);
+        assert_int_equal(kafka_batch_verify(&coder, buf_bytes(&copy), &verified, &error),
+                         STATUS_OK);
+    }
+}
