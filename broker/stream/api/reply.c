@@ -265,6 +265,10 @@ void api_reply_batches(struct api *api, struct session_call *call, struct shard 
     if (wish->max_plain_bytes != 0) {
         fit_plain(api, shard, wish, &plain);
     }
+    if (wish->is_stored) { /* Fetch counts what it sends */
+        api_reply_read(api, call, shard, &plain);
+        return;
+    }
     Weir__ReadTaken taken = taken_of(wish, &plain);
     if (wish->is_referred) {
         api_reply_referred(api, call, wish, &plain, &taken);
