@@ -108,8 +108,8 @@ def stored_bytes(folder):
 
 
 def evict(folder):
-    """Drops a folder's files from the page cache."""
-    for path in folder.rglob("*"):
+    """Drops a folder's files from the page cache. Those of a deleted stream may vanish meanwhile."""
+    for path in (Path(parent, name) for parent, _, names in os.walk(folder) for name in names):
         with contextlib.suppress(OSError), open(path, "rb") as file:
             os.fdatasync(file.fileno())
             os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
