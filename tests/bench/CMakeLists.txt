@@ -20,14 +20,16 @@ add_executable(weir_bench_sql EXCLUDE_FROM_ALL sql.c)
 target_include_directories(weir_bench_sql PRIVATE ${CMAKE_SOURCE_DIR})
 target_link_libraries(weir_bench_sql PRIVATE sql_task warnings)
 
-add_executable(weir_bench_paths EXCLUDE_FROM_ALL paths.c head_paths.c put_paths.c
+add_executable(weir_bench_paths EXCLUDE_FROM_ALL paths.c head_paths.c kafka_paths.c put_paths.c
+    ${CMAKE_SOURCE_DIR}/broker/kafka/produce/check.c
+    ${CMAKE_SOURCE_DIR}/tests/unit/broker/stream/api/bench.c
     ${CMAKE_SOURCE_DIR}/tests/support/store_fixture.c
     ${CMAKE_SOURCE_DIR}/tests/unit/broker/stream/api/fake_net.c
     ${CMAKE_SOURCE_DIR}/tests/unit/broker/gateway/fake_server.c
     ${CMAKE_SOURCE_DIR}/tests/unit/broker/gateway/kinesis/testbed.c
     ${CMAKE_SOURCE_DIR}/tests/unit/broker/stream/shard/world.c)
 target_include_directories(weir_bench_paths PRIVATE ${CMAKE_SOURCE_DIR})
-target_link_libraries(weir_bench_paths PRIVATE broker_gateway_kinesis PkgConfig::CMOCKA warnings)
+target_link_libraries(weir_bench_paths PRIVATE broker_gateway_kinesis kafka_batch PkgConfig::CMOCKA warnings)
 
 add_executable(weir_bench_ledger EXCLUDE_FROM_ALL ledger.c
     ${CMAKE_SOURCE_DIR}/tests/unit/broker/queue/core/client.c

@@ -5,6 +5,7 @@
  *        weir_bench_paths heads        an SDK's request head, its signature, and the response's head
  *        weir_bench_paths read HOW     a backlog of small records: json, cbor or fan-out
  *        weir_bench_paths few|many     the grouping of puts: 12 shards, or 200 among 6,000 streams
+ *        weir_bench_paths kafka HOW    Produce and Fetch: batches, append-time, or single records
  *        weir_bench_paths bytes        what a store writes for a byte of payload, in percent */
 #include <openssl/evp.h>
 #include <stdio.h>
@@ -13,6 +14,7 @@
 
 #include "broker/stream/quota/quota.h"
 #include "tests/bench/head_paths.h"
+#include "tests/bench/kafka_paths.h"
 #include "tests/bench/put_paths.h"
 #include "tests/support/store_fixture.h"
 #include "tests/support/test.h"
@@ -311,14 +313,18 @@ int main(int argc, char **argv)
         put_into_shards(6000, 200);
     } else if (argc == 2 && strcmp(argv[1], "tokens") == 0) {
         remember_calls();
+    } else if (argc == 3 && strcmp(argv[1], "kafka") == 0) {
+        produce_and_fetch(strcmp(argv[2], "single") == 0 ? 1 : RECORDS,
+                          strcmp(argv[2], "append-time") == 0);
     } else if (argc == 2 && strcmp(argv[1], "bytes") == 0) {
         (void)printf("bytes-large %llu\n", (unsigned long long)percent_written(65536, 40));
         (void)printf("bytes-medium %llu\n", (unsigned long long)percent_written(8192, 200));
         (void)printf("bytes-small %llu\n", (unsigned long long)percent_written(1024, 200));
         print_bytes_of_clicks();
     } else {
-        (void)fprintf(stderr,
-                      "usage: weir_bench_paths calls|single|heads|read HOW|few|many|bytes\n");
+        (void)fprintf(
+            stderr,
+            "usage: weir_bench_paths calls|single|heads|read HOW|few|many|kafka HOW|bytes\n");
         return 2;
     }
     return 0;
