@@ -115,6 +115,15 @@ def test_limits_count_plain_bytes(admin):
     assert error_of(impatient.get_records, ShardIterator=stream.iterator()) == "ProvisionedThroughputExceededException"
 
 
+def test_a_batch_that_fills_several_events_is_counted_once(admin):
+    stream, records = Stream(admin), [b"a" * 10_000] * 400
+    stream.put(records)
+    before = sum(metric(admin.cluster, "weir_out_bytes_total"))
+    assert stream.subscribe(len(records)) == records
+    counted = wait_for("the reads are counted", 30, lambda: (n := sum(metric(admin.cluster, "weir_out_bytes_total")) - before) >= 4_000_000 and n)
+    assert counted < 4_100_000
+
+
 def test_firehose_records_are_compressed(admin, tmp_path):
     name, records = unique("logs"), clicks(400)
     admin.run("weirctl", "delivery", "target", "create", name, "--folder", str(tmp_path))

@@ -10,6 +10,7 @@
 /* What a reader takes of some batches: of the last one its share. */
 struct taken {
     uint64_t bytes, records, left;
+    uint64_t event_bytes; /* a subscription takes no more of one batch; 0: another reader */
 };
 
 static void take_of(struct bytes data, uint64_t offset, struct taken *taken)
@@ -23,6 +24,10 @@ static void take_of(struct bytes data, uint64_t offset, struct taken *taken)
         uint64_t wanted = count < taken->left ? count : taken->left;
         if ((h.flags & BATCH_CONTROL) == 0) {
             size_t plain = codec_batch_plain_bytes(&h, data) - BATCH_HEADER_BYTES;
+            if (taken->event_bytes != 0 && plain > taken->event_bytes) {
+                /* A batch of 4 MiB is read for each of four events. */
+                wanted = min_u64(wanted, max_u64(taken->event_bytes * h.count / plain, 1));
+            }
             taken->bytes += plain * wanted / h.count;
             taken->records += wanted;
             taken->left -= wanted;
@@ -35,7 +40,8 @@ static Weir__ReadTaken taken_of(const struct wish *wish, const struct read_resul
 {
     /* Who has a limit asks for one more than it takes, to know whether there is more. */
     struct taken taken = {
-        .left = wish->max_records == 0 ? UINT64_MAX : wish->max_records - (wish->limited ? 1 : 0)};
+        .left = wish->max_records == 0 ? UINT64_MAX : wish->max_records - (wish->limited ? 1 : 0),
+        .event_bytes = wish->limited || wish->is_native ? 0 : wish->max_plain_bytes};
     for (uint32_t i = 0; i < result->piece_count; i++) {
         take_of(result->pieces[i], wish->offset, &taken);
     }
