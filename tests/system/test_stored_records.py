@@ -8,7 +8,7 @@ from old_programs import programs_of
 
 from harness import Administrator, Cluster, attempt
 from harness.base import wait_for
-from harness.clients import error_of, unique
+from harness.clients import error_of, policy, unique
 from harness.queue_load import metric
 
 SETTINGS = "limit-operations=off", "limit-read-calls=0", "limit-read-bytes=0", "limit-write-bytes=0", "limit-write-records=0", "limit-subscription-bytes=0"
@@ -122,6 +122,18 @@ def test_a_batch_that_fills_several_events_is_counted_once(admin):
     assert stream.subscribe(len(records)) == records
     counted = wait_for("the reads are counted", 30, lambda: (n := sum(metric(admin.cluster, "weir_out_bytes_total")) - before) >= 4_000_000 and n)
     assert counted < 4_100_000
+
+
+def test_a_waiting_subscription_that_loses_its_right_ends_without_an_error(admin):
+    stream, user = Stream(admin), admin.user(policy("kinesis:*"))
+    arn = stream.kinesis.register_stream_consumer(StreamARN=stream.summary()["StreamARN"], ConsumerName="c")["Consumer"]["ConsumerARN"]
+    subscribe = user.client("kinesis", broker=stream.follower).subscribe_to_shard
+    request = {"ConsumerARN": arn, "ShardId": SHARD, "StartingPosition": {"Type": "LATEST"}}
+    events = iter(wait_for("the consumer is active", 30, lambda: attempt(subscribe, "ResourceInUse", "AccessDenied", **request))["EventStream"])
+    next(events)
+    admin.iam.delete_user_policy(UserName=user.name, PolicyName="p0")
+    assert not any(event["SubscribeToShardEvent"]["Records"] for event in events)
+    assert error_of(subscribe, **request) == "AccessDeniedException"
 
 
 def test_firehose_records_are_compressed(admin, tmp_path):

@@ -445,13 +445,15 @@ static void was_read(struct leader_call *call, const struct leader_reply *reply)
 {
     struct subscription *s = call->owner;
     s->reading = false;
-    bool is_revoked = !s->gone && reply->status == STATUS_OK && !is_still_allowed(s);
-    if (s->gone || is_revoked || gateway_is_stopping(s->r->gateway)) {
+    bool is_revoked = !s->gone && (reply->status == STATUS_CANCELLED /* by end_one() */ ||
+                                   (reply->status == STATUS_OK && !is_still_allowed(s)));
+    bool is_stopping = gateway_is_stopping(s->r->gateway);
+    if (s->gone || is_revoked || is_stopping) {
         if (s->begun) {
             leave(s);
         } else {
             fail(s, EXCEPTION_SERVICE_UNAVAILABLE,
-                 is_revoked ? PERMISSIONS_CHANGED : status_text(STATUS_CLOSING));
+                 is_stopping ? status_text(STATUS_CLOSING) : PERMISSIONS_CHANGED);
         }
         return;
     }
