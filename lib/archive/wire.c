@@ -4,10 +4,10 @@
 
 /* The plain fields of each struct, which its message has under the same names. */
 #define OBJECT_FIELDS(X) X(line) X(lease) X(attempt) X(begin) X(end) X(bytes)
-#define TIP_FIELDS(X)                                                                       \
-    X(end)                                                                                  \
-    X(epoch) X(crc) X(generation) X(last_ms) X(bytes) X(pieces) X(is_sealed) X(ordinal_end) \
-        X(created_max_ms)
+#define TIP_FIELDS(X) \
+    X(end)            \
+    X(epoch)          \
+    X(crc) X(generation) X(last_ms) X(bytes) X(pieces) X(is_sealed) X(ordinal_end) X(created_max_ms)
 #define START_FIELDS(X) X(offset) X(bytes) X(pieces) X(until_ms) X(ordinal)
 #define RANGE_FIELDS(X) X(kind) X(begin) X(end)
 #define MARK_FIELDS(X)  X(time_ms) X(lease)
