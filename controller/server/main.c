@@ -178,6 +178,14 @@ static struct scaling_config scaling_of(const struct server_config *config)
                                    .shards_max = config->scaling_shards_max};
 }
 
+static struct table_limits table_limits_of(const struct server_config *config)
+{
+    return (struct table_limits){.bytes = config->tables_bytes,
+                                 .items = config->table_items_max,
+                                 .writes = config->tables_writes,
+                                 .table_writes = config->table_writes};
+}
+
 static enum status open_controller(struct server *server, struct error *error)
 {
     const struct server_config *config = &server->config;
@@ -217,10 +225,7 @@ static enum status open_controller(struct server *server, struct error *error)
         .compare_entries = config->compare_entries,
         .history_divisor = config->history_divisor,
         .scaling = scaling_of(config),
-        .tables = {.bytes = config->tables_bytes,
-                   .items = config->table_items_max,
-                   .writes = config->tables_writes,
-                   .table_writes = config->table_writes},
+        .tables = table_limits_of(config),
         .queues_max = config->queues_max,
         .queues_bytes = config->queues_bytes,
         .topics = topic_options_of(config),
