@@ -1,6 +1,8 @@
 /* checks.c. Included by world.h. */
 #pragma once
 
+#include "tests/sim/world.h"
+
 void check_init(struct world *w);
 void check_release(struct world *w);
 void check_write(struct world *w, struct broker *b, uint32_t shard, const struct batch *batch);

@@ -1,6 +1,8 @@
 /* ordinals.c. Included by world.h. */
 #pragma once
 
+#include "tests/sim/world.h"
+
 /* Fills in the tally of a batch that a leader is about to propose. */
 void ordinals_assign(struct world *w, const struct broker *b, uint32_t shard, struct batch *batch);
 /* I19, of the batch that was just committed for the first time. */

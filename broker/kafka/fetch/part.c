@@ -43,9 +43,9 @@ static void free_readers(struct kafka *k)
 }
 
 const struct kafka_part kafka_fetch_part = {
-    .handlers = {[KAFKA_API_FETCH] = {kafka_serve_fetch},
-                 [KAFKA_API_LIST_OFFSETS] = {kafka_serve_list_offsets},
-                 [KAFKA_API_OFFSET_FOR_LEADER_EPOCH] = {kafka_serve_epoch_ends}},
+    .handlers = {[KAFKA_API_FETCH] = {.handle = kafka_serve_fetch},
+                 [KAFKA_API_LIST_OFFSETS] = {.handle = kafka_serve_list_offsets},
+                 [KAFKA_API_OFFSET_FOR_LEADER_EPOCH] = {.handle = kafka_serve_epoch_ends}},
     .open = open_readers,
     .on_drain = kafka_hurry_fetches,
     .free = free_readers,

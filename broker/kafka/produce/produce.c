@@ -223,8 +223,8 @@ static void free_producers(struct kafka *k)
 }
 
 const struct kafka_part kafka_produce_part = {
-    .handlers = {[KAFKA_API_PRODUCE] = {serve_produce, .is_pipelined = true},
-                 [KAFKA_API_INIT_PRODUCER_ID] = {produce_serve_init_producer_id}},
+    .handlers = {[KAFKA_API_PRODUCE] = {.handle = serve_produce, .is_pipelined = true},
+                 [KAFKA_API_INIT_PRODUCER_ID] = {.handle = produce_serve_init_producer_id}},
     .open = open_producers,
     .free = free_producers,
     .free_connection = pipeline_free,

@@ -16,12 +16,13 @@ enum {
 };
 
 const struct kafka_part kafka_topics_part = {
-    .handlers = {[KAFKA_API_CREATE_TOPICS] = {serve_create_topics},
-                 [KAFKA_API_DELETE_TOPICS] = {serve_delete_topics},
-                 [KAFKA_API_DESCRIBE_CONFIGS] = {serve_describe_configs},
-                 [KAFKA_API_INCREMENTAL_ALTER_CONFIGS] = {serve_incremental_alter_configs},
-                 [KAFKA_API_ALTER_CONFIGS] = {serve_alter_configs},
-                 [KAFKA_API_CREATE_PARTITIONS] = {refuse_create_partitions}},
+    .handlers = {[KAFKA_API_CREATE_TOPICS] = {.handle = serve_create_topics},
+                 [KAFKA_API_DELETE_TOPICS] = {.handle = serve_delete_topics},
+                 [KAFKA_API_DESCRIBE_CONFIGS] = {.handle = serve_describe_configs},
+                 [KAFKA_API_INCREMENTAL_ALTER_CONFIGS] = {.handle =
+                                                              serve_incremental_alter_configs},
+                 [KAFKA_API_ALTER_CONFIGS] = {.handle = serve_alter_configs},
+                 [KAFKA_API_CREATE_PARTITIONS] = {.handle = refuse_create_partitions}},
 };
 
 /* ---- preparing them ---- */
