@@ -114,8 +114,9 @@ static void judge_stream(struct judge *judge, const struct weir_cluster *cluster
         (void)snprintf(
             todo, sizeof(todo),
             "brokers may run on old copies: bring back any unmounted disk, with an empty file accept-copy if it is rejected. "
-            "Only if you deleted the stream after a restored backup: weirctl stream delete %s. If its disks are lost, force-recover each shard with %s",
-            name, way);
+            "Only if you deleted the stream after a restored backup: weirctl stream delete %s. "
+            "If its disks are lost, begin with: weirctl shard force-recover %s %u %s --dry-run",
+            name, name, stream->first, way);
         judge_add(judge, ABOUT(CODE(stream_without_replicas), "cluster", stream->name), OUTAGE,
                   todo, "stream %s is in the metadata, but no broker has a replica of it", name);
     } else {
