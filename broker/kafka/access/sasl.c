@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "base/url.h"
 #include "lib/aws/api_error.h"
+#include "lib/oidc/jwt.h"
 
 enum { BEARER_SEPARATOR = 1, KEY_TEXT_BYTES = (SCRAM_KEY_BYTES + 2) / 3 * 4 };
 
@@ -174,21 +175,10 @@ bool sasl_read_bearer(struct bytes message, struct sasl_bearer *out)
 
 enum status sasl_token_url(struct bytes token, struct arena *arena, struct bytes *out)
 {
-    size_t padded = (token.size + 3) / 4 * 4, size = 0;
-    uint8_t *text = arena_take_bytes(arena, padded + 1);
-    uint8_t *url = arena_take_bytes(arena, base64_decoded_max(padded) + 1);
-    if (text == NULL || url == NULL) {
-        return STATUS_NO_MEMORY;
+    if (jwt_decode(token, arena, out)) {
+        return STATUS_OK;
     }
-    for (size_t i = 0; i < padded; i++) {
-        uint8_t c = i < token.size ? token.data[i] : '=';
-        text[i] = c == '-' ? '+' : c == '_' ? '/' : c;
-    }
-    if (base64_decode(bytes_of(text, padded), url, &size) != BASE64_OK) {
-        return STATUS_INVALID;
-    }
-    *out = bytes_of(url, size);
-    return STATUS_OK;
+    return arena->failed ? STATUS_NO_MEMORY : STATUS_INVALID;
 }
 
 /* ---- AWS_MSK_IAM ---- */
