@@ -92,6 +92,9 @@ def test_counts_forms_and_prices(own_cluster, own_admin, tmp_path):
     table = [line.split() for line in cluster.run("weirctl", "usage", "--from", "1d", "--by", "team", *priced).stdout.splitlines()]
     assert (table[1][-2:], table[-1][0], table[-1][-1]) == (["COST", "EUR"], "(total)", f"{70_012 + 65 * KIB}.00")
     assert cluster.run("weirctl", "usage", "--month", "last").stdout.startswith("no usage from")
+    assert cluster.run("weirctl", "usage", "--month", "last", "--team", "ads").stdout.startswith("no usage from")
+    typo = cluster.run("weirctl", "usage", "--team", "adds", check=False)
+    assert typo.returncode != 0 and "there is no team adds" in typo.stderr, typo
 
     prices.write_text("gb_put,cheap\n")
     for options, cause in ((priced, "line 1"), (("--prices", "none.csv"), "No such file"), (("--month", "2027-13"), "YEAR-MONTH"),

@@ -131,6 +131,21 @@ static int fetch_usage(const struct program *program, Weir__GetUsage *request, c
     return EXIT_CODE_OK;
 }
 
+/* False also for a user who may not list the teams. */
+static bool is_unknown_team(const struct program *program, const char *name)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    Weir__Empty request = WEIR__EMPTY__INIT;
+    struct admin_read read = {RPC_TEAMS, &request.base, &weir__teams__descriptor, &arena, NULL};
+    struct weir_error error;
+    bool is_unknown = admin_read(program->client, &read, program->timeout_ms, &error) == WEIR_OK;
+    const Weir__Teams *all = read.reply;
+    for (size_t i = 0; is_unknown && i < all->n_teams; i++) {
+        is_unknown = strcmp(all->teams[i]->team->name, name) != 0;
+    }
+    return is_unknown;
+}
+
 static int compare_usage_rows(const void *left, const void *right)
 {
     const Weir__UsageRow *a = *(const Weir__UsageRow *const *)left;
@@ -196,11 +211,16 @@ int run_usage(struct program *program, const char *const *words)
     values_exclusive(&values, "--csv", "--json");
     report.prices = read_price_list(&values, &prices);
     int code = values_finish(&values);
+    const char *team = values_text(&values, "--team");
     if (code == EXIT_CODE_OK) {
-        code = fetch_usage(program, &request, values_text(&values, "--team"), &sheet, &report);
+        code = fetch_usage(program, &request, team, &sheet, &report);
     }
     if (code != EXIT_CODE_OK) {
         return code;
+    }
+    /* A deleted team keeps its rows. */
+    if (team != NULL && team[0] != '\0' && sheet.count == 0 && is_unknown_team(program, team)) {
+        return program_fail(program, WEIR_NOT_FOUND, "there is no team %s", team);
     }
     AUTO(free_pointer) struct usage_line *lines = calloc(sheet.count + 1, sizeof(*lines));
     if (lines == NULL) {
