@@ -330,6 +330,11 @@ uint64_t journal_next_position(const struct journal *j)
     return j->open.active ? j->open.position + j->open.fill : j->next_position;
 }
 
+bool journal_is_writing(const struct journal *j)
+{
+    return j->in_flight;
+}
+
 uint64_t journal_low(const struct journal *j)
 {
     /* The open block's trailer and padding may reach further than its records. */

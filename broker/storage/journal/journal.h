@@ -220,7 +220,8 @@ NODISCARD enum status journal_sync(struct journal *j);
 uint64_t journal_synced_lsn(const struct journal *j);      /* everything up to it is durable */
 uint64_t journal_synced_position(const struct journal *j); /* ditto, in bytes */
 uint64_t journal_next_position(const struct journal *j);
-uint64_t journal_low(const struct journal *j); /* below it the ring has been overwritten */
+bool journal_is_writing(const struct journal *j); /* a block is on its way to the disk */
+uint64_t journal_low(const struct journal *j);    /* below it the ring has been overwritten */
 /* The bytes of the ring at a position >= journal_low(); no record is split. */
 const uint8_t *journal_at(const struct journal *j, uint64_t position);
 

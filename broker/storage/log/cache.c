@@ -116,10 +116,9 @@ bool log_cache_find_ordinal(struct shard_log *log, uint64_t ordinal, uint64_t *o
 
 bool shard_log_cache_spares_disk(struct shard_log *log, uint64_t offset)
 {
-    const struct journal *journal = log->store->journal;
     tail_prune(&log->cached, cache_low(log->store));
-    return journal_synced_position(journal) < journal_next_position(journal) &&
-           offset < shard_log_tail_start(log) && tail_find(&log->cached, offset) != UINT32_MAX;
+    return journal_is_writing(log->store->journal) && offset < shard_log_tail_start(log) &&
+           tail_find(&log->cached, offset) != UINT32_MAX;
 }
 
 void log_cache_release(struct store *store)

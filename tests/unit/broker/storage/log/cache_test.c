@@ -69,6 +69,8 @@ TEST(the_cache_spares_a_disk_only_while_it_writes)
     struct shard_log *log = begin(&f, CACHE_BYTES);
     fill(&f, log, 1, 400);
     const uint64_t offset = shard_log_tail_start(log) - 20;
+    shard_log_commit_hint(log, 800); /* it waits in the open block for the next batch */
+    store_flush(f.store);
     assert_false(shard_log_cache_spares_disk(log, offset));
     (void)fixture_append(&f, log, 1, 2, PAYLOAD);
     store_flush(f.store);
