@@ -129,8 +129,9 @@ class WeirKinesis(KinesisApi, Weir):
     def client_options(self, stream):
         # As behind a load balancer, two thirds of the requests go to a broker that has to forward them.
         leaders = super().client_options(stream)["leaders"]
+        ranks = [sum(other < leader for other in leaders) + leaders[:shard].count(leader) for shard, leader in enumerate(leaders)]
         return {"access_key": self.cluster.env["AWS_ACCESS_KEY_ID"], "secret_key": self.cluster.env["AWS_SECRET_ACCESS_KEY"],
-                "leaders": "".join(str((int(leader) + leaders[:shard].count(leader)) % 3) for shard, leader in enumerate(leaders))}
+                "leaders": "".join(str((int(leader) + rank) % 3) for leader, rank in zip(leaders, ranks, strict=True))}
 
 
 def msk_token(key_id, secret):
