@@ -11,6 +11,7 @@
 #include "base/date.h"
 #include "base/minmax.h"
 #include "client/admin/admin.h"
+#include "proto/schema/team.pb-c.h"
 
 /* ---- the command line ---- */
 
