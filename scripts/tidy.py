@@ -139,7 +139,8 @@ LAYERS = {
 }
 # Parts of several folders: any folder in them may use these, <weir/...> and others of the same part.
 PARTS = {
-    "broker/kafka": "lib/access lib/aws lib/iam lib/iam/rights lib/kafka_batch lib/kafka_topic proto/* broker/gateway broker/gateway/keys broker/stream/*",
+    "broker/kafka": "lib/access lib/aws lib/iam lib/iam/rights lib/kafka_batch lib/kafka_topic lib/oidc proto/* broker/gateway "
+                    "broker/gateway/keys broker/stream/*",
     "lib/sql": "lib/delivery/name lib/record lib/record/file lib/gzip",
     "apps/topics": "lib/access lib/aws lib/delivery/* lib/function lib/objects lib/topics",
     "apps/analytics": "lib/flow apps/worker lib/sql/* lib/delivery/name lib/delivery/spec lib/analytics lib/aws lib/http lib/process client/reader "
