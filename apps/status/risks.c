@@ -115,8 +115,8 @@ static void judge_stream(struct judge *judge, const struct weir_cluster *cluster
             todo, sizeof(todo),
             "brokers may run on old copies: bring back any unmounted disk, with an empty file accept-copy if it is rejected. "
             "Only if you deleted the stream after a restored backup: weirctl stream delete %s. "
-            "If its disks are lost, begin with: weirctl shard force-recover %s %u %s --dry-run",
-            name, name, stream->first, way);
+            "If its disks are lost: weirctl shard force-recover %s %u %s --dry-run",
+            strlen(name) > 64 ? "NAME" : name, name, stream->first, way); /* a long one fits once */
         judge_add(judge, ABOUT(CODE(stream_without_replicas), "cluster", stream->name), OUTAGE,
                   todo, "stream %s is in the metadata, but no broker has a replica of it", name);
     } else {
