@@ -127,11 +127,14 @@ class WeirKinesis(KinesisApi, Weir):
         return super().ports(key)
 
     def client_options(self, stream):
-        # As behind a load balancer, two thirds of the requests go to a broker that has to forward them.
-        leaders = super().client_options(stream)["leaders"]
-        ranks = [sum(other < leader for other in leaders) + leaders[:shard].count(leader) for shard, leader in enumerate(leaders)]
         return {"access_key": self.cluster.env["AWS_ACCESS_KEY_ID"], "secret_key": self.cluster.env["AWS_SECRET_ACCESS_KEY"],
-                "leaders": "".join(str((int(leader) + rank) % 3) for leader, rank in zip(leaders, ranks, strict=True))}
+                "leaders": balanced(super().client_options(stream)["leaders"])}
+
+
+def balanced(leaders):
+    """The node that gets each shard's requests. As behind a load balancer, two in three are not the shard's leader."""
+    ranks = [sum(other < leader for other in leaders) + leaders[:shard].count(leader) for shard, leader in enumerate(leaders)]
+    return "".join(str((int(leader) + rank) % 3) for leader, rank in zip(leaders, ranks, strict=True))
 
 
 def msk_token(key_id, secret):
