@@ -120,8 +120,8 @@ class WeirKinesis(KinesisApi, Weir):
 
         name = f"c{next(self.consumer_numbers)}"
         self.cluster.run("weirctl", "consumer", "register", stream, name)
-        wait_for("the consumer is active", 60, active)
-        return {"consumer_arn": f"arn:aws:kinesis:us-east-1:000000000000:stream/{stream}/consumer/{name}:{active()[0]['created_ms'] // 1000}"}
+        (consumer,) = wait_for("the consumer is active", 60, active)
+        return {"consumer_arn": f"arn:aws:kinesis:us-east-1:000000000000:stream/{stream}/consumer/{name}:{consumer['created_ms'] // 1000}"}
 
     def ports(self, key="kinesis-listen-port"):
         return super().ports(key)
