@@ -40,7 +40,7 @@ bool compressor_pack(struct compressor *c, uint32_t stream, struct bytes batch, 
     struct bytes plain = bytes_of(batch.data + BATCH_HEADER_BYTES, batch.size - BATCH_HEADER_BYTES);
     c->packed.size = 0;
     bool pays = codec_compress(&c->coder, CODEC_ZSTD, plain, &c->packed) == STATUS_OK &&
-                c->packed.size <= plain.size - plain.size / 5;
+                c->packed.size <= plain.size - plain.size / 3;
     uint16_t before = pause->stream == stream ? pause->length : 0;
     if (!pays) {
         uint16_t length = (uint16_t)min_u64(max_u64(2 * (uint64_t)before, 1), COMPRESS_PAUSE_MAX);

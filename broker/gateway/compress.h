@@ -26,6 +26,6 @@ struct compressor {
 void compressor_release(struct compressor *c);
 
 /* Makes the empty *out a compressed copy of a whole plain batch, with the same token. The caller
- * releases it. False, and *out stays empty: the batch is small, would not shrink by a fifth, or
+ * releases it. False, and *out stays empty: the batch is small, would not shrink by a third, or
  * follows one of its stream that did not; or there is no memory. */
 bool compressor_pack(struct compressor *c, uint32_t stream, struct bytes batch, struct buf *out);

@@ -47,8 +47,7 @@ TEST(a_batch_is_compressed_where_that_pays)
     struct compressor c = {0};
     assert_true(packs(&c, 1, DATA_BYTES, DATA_BYTES / 2));
     assert_false(packs(&c, 1, COMPRESS_PAYLOAD_MIN / 2, 0));
-    assert_true(packs(&c, 1, DATA_BYTES, DATA_BYTES - DATA_BYTES / 4)); /* as base64 of noise */
-    assert_false(packs(&c, 1, DATA_BYTES, DATA_BYTES - DATA_BYTES / 6));
+    assert_false(packs(&c, 1, DATA_BYTES, DATA_BYTES - DATA_BYTES / 4));
     compressor_release(&c);
 }
 
