@@ -22,7 +22,9 @@ static const struct released {
     {"4891400d", "sql-state", 3},    {"4891400d", "sql-tasks", 3}, {"4891400d", "window-note", 3},
     {"4891400d", "escrow", 2},       {"4891400d", "ledger", 2},    {"4891400d", "producers", 2},
     {"4891400d", "origin", 1},       {"4891400d", "stamps", 1},    {"4891400d", "filler", 1},
-    {"4891400d", "iceberg-mark", 1},
+    {"4891400d", "iceberg-mark", 1}, {"4366f038", "command", 7},   {"4366f038", "sql-rules", 5},
+    {"4366f038", "directory", 4},    {"4366f038", "producers", 3}, {"4366f038", "archive", 3},
+    {"4366f038", "batch", 2},        {"4366f038", "index", 2},
 };
 
 static bool is_readable(const struct released *row)
