@@ -10,3 +10,6 @@ enum { COMMAND_VERSION_6 = 6 };
 
 /* The first after release 1.1. */
 enum { COMMAND_VERSION_7 = 7 };
+
+/* The first after release 1.2. */
+enum { COMMAND_VERSION_8 = 8 };
