@@ -1,20 +1,16 @@
-"""What steps cost, as measured in tests/costs, and what follows from it: which run together, and in which shard."""
+"""What steps cost, as measured in tests/costs, and what follows from it: which run together, in which shard, and which fit into a time."""
 import contextlib
 import os
+from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
-from table import Step, UsageError
+from recorded import Cost, Recorded
+from selection import with_needs
+from table import Step
 
-HEADER = "# Written by tests/run --record. For each step: wall seconds, CPU seconds, peak MiB of all its processes, name.\n"
 UNMEASURED_MIB = 1024
-
-
-@dataclass(frozen=True)
-class Cost:
-    seconds: float
-    cpu_seconds: float
-    mib: float
+REPEATED_PREPARATION = 0.1  # the share of its budget that a setup or build is expected to take in a tree that has had it before
 
 
 @dataclass(frozen=True)
@@ -36,21 +32,7 @@ class Machine:
 
 class Costs:
     def __init__(self, tree: Path) -> None:
-        self.path = tree / "tests/costs"
-        self.measured: dict[str, Cost] = {}
-        for number, line in enumerate(self.path.read_text().splitlines() if self.path.exists() else [], 1):
-            if line and not line.startswith("#"):
-                try:
-                    seconds, cpu_seconds, mib, name = line.split(None, 3)
-                    self.measured[name] = Cost(max(1, int(seconds)), int(cpu_seconds), int(mib))
-                except ValueError:
-                    raise UsageError(f"tests/costs:{number}: expected three numbers and a name") from None
-
-    def record(self, new: dict[str, Cost], steps: list[Step]) -> None:
-        """Keeps the other measurements of these steps, and drops those of steps that are gone."""
-        self.measured |= new
-        self.path.write_text(HEADER + "".join(f"{cost.seconds:5.0f} {cost.cpu_seconds:5.0f} {cost.mib:6.0f}  {step.name}\n"
-                                              for step in steps if (cost := self.measured.get(step.name))))
+        self.measured = {name: row.cost for name, row in Recorded(tree).rows.items() if row.cost}
 
     def of(self, step: Step) -> Cost:
         """Until it is measured, a cluster without sanitizers is expected to wait half of its time."""
@@ -71,10 +53,31 @@ class Costs:
         """The order that ends soonest: first those that cannot overlap, then the longest."""
         return sorted(tests, key=lambda step: (not step.runs_alone, step.kind != "parallel", -self.of(step).seconds))
 
+    def load(self, step: Step, cores: int) -> float:
+        """The seconds for which the step occupies cores, added up over the cores."""
+        return self.of(step).seconds * (cores if step.kind == "parallel" else self.cores(step, cores))
+
+    def within(self, seconds: float, tests: list[Step], known: list[Step], cores: int, was_prepared: Callable[[Step], bool]) -> list[Step]:
+        """The tests, in their order, that are expected to end within `seconds`, together with the setup and builds that they need.
+
+        Suppose that 5 minutes are left, and that the next test takes 10 seconds but is the first to need a build of 7 minutes.
+        Then that test is left out, and later tests that need no further build still get the time."""
+        chosen: list[Step] = []
+        prepared: set[Step] = set()
+        longest = load = 0.0
+        for step in tests:
+            missing = set(with_needs(known, [step])) - prepared - {step}
+            left = seconds - sum(one.budget * (REPEATED_PREPARATION if was_prepared(one) else 1) for one in prepared | missing)
+            if max(longest, self.of(step).seconds, (load + self.load(step, cores)) / cores) <= left:
+                chosen.append(step)
+                prepared |= missing
+                longest, load = max(longest, self.of(step).seconds), load + self.load(step, cores)
+        return chosen
+
     def shard(self, tests: list[Step], number: int, count: int) -> list[Step]:
         """Part `number`, from 1, of `count` parts that take about equally long. It depends only on the tree, so machines agree."""
         def load(step: Step) -> float:
-            return self.of(step).seconds * (2 if step.kind == "parallel" else self.cores(step, of=2))
+            return self.load(step, cores=2)
 
         parts: list[list[Step]] = [[] for _ in range(count)]
         for step in sorted(tests, key=load, reverse=True):

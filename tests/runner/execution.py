@@ -42,6 +42,10 @@ def time_limit(step: Step) -> float:
     return max(1800, 5 * step.budget) * float(os.environ.get("WEIR_TEST_PATIENCE") or 1)
 
 
+def log_of(tree: Path, step: Step, suffix: str = "") -> Path:
+    return tree / f"build/test-logs/{re.sub('[/ ]', '-', step.name)}{suffix}.log"
+
+
 def resident_mib(root: int) -> float:
     pages = 0
     for pid in descendants(root):
@@ -61,8 +65,7 @@ class Execution:
     machine: Machine = field(default_factory=Machine.detect)
 
     def __post_init__(self) -> None:
-        self.logs = self.tree / "build/test-logs"
-        self.logs.mkdir(parents=True, exist_ok=True)
+        (self.tree / "build/test-logs").mkdir(parents=True, exist_ok=True)
         self.interrupted = False  # set by a signal handler: running steps are stopped, and no more begin
         self.failed_builds: set[str] = set()
         self.costs = Costs(self.tree)
@@ -91,7 +94,7 @@ class Execution:
         if missing := self.failed_builds.intersection(step.needs):
             result = Result(step, Count(skipped=1, skips=[f"the build '{min(missing)}' failed"]))
         else:
-            result = self.execute(step, self.logs / f"{re.sub('[/ ]', '-', step.name)}{log_suffix}.log")
+            result = self.execute(step, log_of(self.tree, step, log_suffix))
         # Steps still run after a failed setup: most need only a part of it, and they name what is missing.
         if step.kind == "build" and not result.count.passed:
             self.failed_builds.add(step.key)

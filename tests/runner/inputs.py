@@ -30,12 +30,13 @@ class Inputs:
         runs_units = self.scripts.mention(scripts, r"_test\b|\bctest\b")
 
         def counts(name: str) -> bool:
-            if name in self.step_scripts or name in ("tests/steps", "tests/costs"):
+            if name in self.step_scripts or name == "tests/steps":
                 return name in scripts
             if name.startswith("tests/unit/") and name.endswith("_test.c"):
                 return runs_units
             return reads_manual or not name.endswith(".md")
 
+        names = [name for name in names if name != "tests/costs" or step.concerns(name)]  # or each --record would void the results
         return [name for name in names if not (scripts or step.paths) or counts(name) or step.concerns(name)]
 
     def key(self, step: Step) -> str:

@@ -13,10 +13,11 @@ from pathlib import Path
 import entered
 import selection
 import table
-from costs import Cost, Costs
-from execution import Execution, Result
+from costs import Costs, Machine
+from execution import Execution, Result, log_of
 from history import PASSED, History
 from inputs import Inputs
+from recorded import Cost
 from report import Report, print_list
 
 TREE = Path(__file__).resolve().parents[2]
@@ -37,7 +38,7 @@ def shard(text: str) -> tuple[int, int]:
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="tests/run", usage="tests/run [OPTION...] (try --help)", add_help=False, allow_abbrev=False)
     tiers = parser.add_mutually_exclusive_group()
-    for tier in ("quick", "ci", "full"):
+    for tier in ("quick", "ci", "release", "full"):
         tiers.add_argument(f"--{tier}", dest="tier", action="store_const", const=tier)
     tiers.add_argument("--changed", nargs="?", const="")
     parser.add_argument("--only")
@@ -49,12 +50,15 @@ def parse_arguments() -> argparse.Namespace:
     modes = parser.add_mutually_exclusive_group()
     for mode in ("list", "status", "record", "coverage"):
         modes.add_argument(f"--{mode}", action="store_true")
+    parser.add_argument("--since")
     parser.add_argument("--seconds-before", type=int, default=0)  # spent on installing Python
     options = parser.parse_args()
     if options.only == "":
         parser.error("--only needs a pattern")
     if options.repeat < 1:
         parser.error("--repeat needs a number from 1")
+    if options.since is not None and not options.status:
+        parser.error("--since needs --status")
     return options
 
 
@@ -74,16 +78,37 @@ def selected_steps(steps: list[table.Step], options: argparse.Namespace, history
     return [step for step in needed if step.prepares] + [replace(one, seed=history.seed(one)) if "$NEW_SEED" in one.command else one for one in tests]
 
 
-def run(steps: list[table.Step], options: argparse.Namespace, history: History) -> int:
+def known_costs(steps: list[table.Step], history: History) -> Costs:
+    """A step that is not in tests/costs takes its cost from its last pass on this machine."""
+    costs = Costs(TREE)
+    costs.measured = {one.step: Cost(*one.cost) for one in map(history.status, steps) if one.verdict == PASSED and one.cost} | costs.measured
+    return costs
+
+
+def within_time(steps: list[table.Step], options: argparse.Namespace, costs: Costs) -> list[table.Step]:
+    """For --for: the tests that are expected to fit, after the setup and builds that they need.
+
+    The other tests that need no further preparation follow. They run only if time is left, so --list does not show them."""
+    tests = [step for step in steps if not step.prepares]
+    planned = costs.within(options.seconds - options.seconds_before, tests, steps, Machine.detect().cores, lambda step: log_of(TREE, step).exists())
+    preparations = [step for step in selection.with_needs(steps, planned) if step.prepares]
+    spare = [step for step in tests if step not in planned and set(step.needs) <= {one.key for one in preparations}]
+    return preparations + planned + ([] if options.list else spare)
+
+
+def run(steps: list[table.Step], known: list[table.Step], options: argparse.Namespace, history: History) -> int:
     begin = time.monotonic() - options.seconds_before
     report = Report(TREE / "build/test-logs/results")
 
     def on_result(result: Result) -> None:
         report.add(result)
-        history.add(result)
+        history.add(result, known if options.record else None)
 
     execution = Execution(TREE, on_result, options.one_lane, default_may_skip=options.tier == "full", deadline=begin + options.seconds)
-    execution.costs.measured = {one.step: Cost(*one.cost) for one in map(history.status, steps) if one.verdict == PASSED} | execution.costs.measured
+    costs = execution.costs = known_costs(steps, history)
+    tests = {step for step in steps if not step.prepares}
+    if options.seconds < math.inf:
+        steps = within_time(steps, options, costs)
 
     def on_signal(*_: object) -> None:
         execution.interrupted = True
@@ -96,11 +121,8 @@ def run(steps: list[table.Step], options: argparse.Namespace, history: History) 
         entered.forget(TREE)
     for repetition in range(1, options.repeat + 1):
         execution.run([step for step in steps if not step.prepares], f".{repetition}" if options.repeat > 1 else "")
-    if options.record:
-        whole = [one for one in report.results if not (one.step.prepares or one.count.failed or one.count.skipped)]
-        Costs(TREE).record({one.step.name: Cost(one.seconds, one.cpu_seconds, one.mib) for one in whole}, table.load(TREE))
-    if left := set(steps) - {one.step for one in report.results}:
-        print(f"\n{len(left)} steps are left for another run; the longest takes {max(execution.costs.of(step).seconds for step in left):.0f} s")
+    if left := tests - {one.step for one in report.results}:
+        print(f"\n{len(left)} steps are left for another run; the longest takes {max(costs.of(step).seconds for step in left):.0f} s")
     if options.coverage and not execution.interrupted:
         entered.report(TREE)
     passed = report.finish(time.monotonic() - begin, execution.interrupted)
@@ -115,14 +137,14 @@ def main() -> int:
     if options.list or options.status:
         signal.signal(signal.SIGPIPE, signal.SIG_DFL)
     if options.status:
-        return 0 if history.print_status(steps) else 1
+        return 0 if history.print_status(steps, options.since) else 1
     if options.list:
-        print_list(steps)
+        print_list(steps if options.seconds == math.inf else within_time(steps, options, known_costs(steps, history)))
         return 0
     if not steps:
         print("no step is left to run: --status shows the results")
         return 0
-    return run(steps, options, history)
+    return run(steps, known, options, history)
 
 
 if __name__ == "__main__":

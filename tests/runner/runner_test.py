@@ -1,5 +1,6 @@
 """Tests of the runner, for pytest: the table, selection, counting, and what a step can see and leave behind."""
 import os
+import re
 import subprocess
 from pathlib import Path
 
@@ -80,6 +81,27 @@ def test_a_change_selects_every_step_that_it_can_affect() -> None:
         assert by(file) >= {step, "undeclared", "lint: clang-tidy"} and "processes: sqs" not in by(file), file
     assert "processes: functions of libweir" in by("tests/library/any_test.c")
     assert "unit: tsan" in by("tests/steps", [step for step in steps if step.name != "build: tsan"]) - by("tests/steps")
+
+
+def missing_evidence(page: str, steps: list[table.Step]) -> set[str]:
+    """A cited program must be in the command of a step of the tier release. For a folder, one of its programs or a step about it will do."""
+    cited = {path.removesuffix("README.md").rstrip("/.") for path in re.findall(r"\btests/[\w/.]+", page)} - {"tests/run"}
+    tier = [step for step in steps if "release" in step.tiers]
+    return {path for path in cited if not any(path in step.paths or any(f"{word}/".startswith(f"{path}/") for word in step.command.split()) for step in tier)}
+
+
+def test_the_release_tier_has_the_evidence_of_the_guarantees() -> None:
+    tree = Path(__file__).resolve().parents[2]
+    page, steps = (tree / "docs/guarantees.md").read_text(), table.load(tree)
+    assert missing_evidence(page, steps) == set(), "give their steps the tier release in tests/steps"
+    assert missing_evidence(page, []) >= {"tests/model", "tests/compat", "tests/system/test_everything.py"}
+    assert missing_evidence("`tests/system/test_soak.py` and [fuzzing](../tests/fuzz/README.md).", steps) == {"tests/system/test_soak.py", "tests/fuzz"}
+
+
+def test_the_release_tier_is_a_part_of_the_full_suite() -> None:
+    steps = table.parse(TABLE + "upgrade | release | 1 | process | release | - | true").steps
+    assert [step.name for step in select(steps, "release")] == ["setup: tests", "build: release", "upgrade"]
+    assert steps[-1] in select(steps, "full") and steps[-1] not in select(steps, None)
 
 
 def test_changed_files_are_committed_moved_and_untracked_ones(tmp_path: Path) -> None:

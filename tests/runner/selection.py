@@ -7,7 +7,7 @@ from pathlib import Path
 from inputs import Inputs
 from table import KINDS, Step, UsageError, parse
 
-FULL = {"default", "ci", "full"}
+FULL = {"default", "ci", "release", "full"}
 MAIN = ", main"  # "NAME, main" runs a part of what the step "NAME" runs
 
 

@@ -5,7 +5,7 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 from string import Template
 
-TIERS = ("quick", "default", "ci", "full")
+TIERS = ("quick", "default", "ci", "release", "full")
 KINDS = ("setup", "build", "serial", "parallel", "compute", "process")
 PREPARATIONS = ("setup", "build")
 PROGRAM_FOLDERS = ("tests/integration", "tests/deploy", "tests/compat", "tests/browser")
