@@ -21,6 +21,8 @@ LIBRARIES = {
     "daemon": ("one.xml", "-Dgroup=software.amazon.kinesis", "-Dartifact=amazon-kinesis-client-multilang", "-Dwanted=3.1.3"),
     "local": ("one.xml", "-Dgroup=com.amazonaws", "-Dartifact=DynamoDBLocal", "-Dwanted=2.6.1"),
     "kafka": ("kafka.xml",),
+    "kafka-broker": ("one.xml", "-Dgroup=org.apache.kafka", "-Dartifact=kafka_2.13", "-Dwanted=4.4.0"),
+    "mirror": ("mirror.xml",),
     "flink": ("flink.xml",),
     "flink-sql": ("flink-sql.xml",),
     "flink-kafka": ("flink-kafka.xml",),
