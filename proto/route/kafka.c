@@ -62,23 +62,47 @@ static bool is_before(const struct route_shard *a, const struct route_shard *b)
     return a != NULL && hash_key_compare(a->range.first, b->range.first) < 0;
 }
 
-int32_t route_partition_of(const struct route_stream *stream, uint64_t shard)
+/* All links of a partition begin at the same hash key. */
+bool route_link_of(const struct route_stream *stream, uint64_t shard, struct kafka_link *out)
 {
     uint32_t count = route_partition_count(stream);
     const struct route_shard *row = count == 0 ? NULL : shard_at(stream, (uint32_t)shard);
     if (row == NULL || row->shard != shard) {
-        return -1;
+        return false;
     }
-    const uint32_t *numbers = stream->attributes->kafka->shards;
-    ARRAY_SEARCH(uint32_t, at, count, is_before(shard_at(stream, numbers[at]), row));
-    return at < count && numbers[at] == (uint32_t)shard ? (int32_t)at : -1;
+    const Weir__KafkaTopic *topic = stream->attributes->kafka;
+    ARRAY_SEARCH(
+        uint32_t, at, count,
+        is_before(shard_at(stream, topic->shards[kafka_partition_in_order(topic, at)]), row));
+    return at < count &&
+           kafka_link_of_shard(topic, kafka_partition_in_order(topic, at), (uint32_t)shard, out);
+}
+
+int32_t route_partition_of(const struct route_stream *stream, uint64_t shard)
+{
+    struct kafka_link link;
+    return route_link_of(stream, shard, &link) ? (int32_t)link.partition : -1;
+}
+
+const struct route_shard *route_link_shard(const struct route_stream *stream,
+                                           const struct kafka_link *link)
+{
+    const struct route_shard *row = shard_at(stream, link->shard);
+    return row != NULL && row->phase != WEIR__SHARD_PHASE__SHARD_DELETED ? row : NULL;
+}
+
+bool route_previous_link(const struct route_stream *stream, const struct kafka_link *link,
+                         struct kafka_link *out)
+{
+    if (link->index == 0) {
+        return false;
+    }
+    *out = kafka_link_at(stream->attributes->kafka, link->partition, link->index - 1);
+    return route_link_shard(stream, out) != NULL;
 }
 
 uint32_t route_topic_first_epoch(const struct route_stream *stream, uint64_t shard)
 {
-    int32_t partition = route_partition_of(stream, shard);
-    const Weir__KafkaTopic *topic = route_topic(stream);
-    return partition >= 0 && (size_t)partition < topic->n_first_epochs
-               ? topic->first_epochs[partition]
-               : 0;
+    struct kafka_link link;
+    return route_link_of(stream, shard, &link) ? link.first_epoch : 0;
 }

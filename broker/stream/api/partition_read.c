@@ -5,7 +5,6 @@
 #include "base/check.h"
 #include "base/minmax.h"
 #include "broker/stream/api/reply.h"
-#include "proto/route/kafka.h"
 
 enum { PAUSE_MS = 20, FIRST_PAUSE_MS = 1000 };
 
@@ -20,14 +19,17 @@ enum status partition_open(const struct api *api, uint64_t shard, int32_t epoch,
     if (out->shard == NULL || stream == NULL) {
         return STATUS_NOT_LEADER;
     }
-    if (topic == NULL || route_partition_of(stream, shard) < 0) {
-        return STATUS_UNSUPPORTED;
+    if (topic == NULL || !route_link_of(stream, shard, &out->link)) {
+        const struct route_shard *row = route_shard(api->options.route, shard);
+        bool may_become_link = topic != NULL && (row == NULL || row->waiting);
+        return may_become_link ? STATUS_NOT_LEADER : STATUS_UNSUPPORTED;
     }
-    if (epoch != PARTITION_ANY_EPOCH && (int64_t)epoch != out->shard->epoch) {
-        return (int64_t)epoch < out->shard->epoch ? STATUS_STALE : STATUS_OUT_OF_ORDER;
+    int64_t own_epoch = kafka_link_epoch(&out->link, out->shard->epoch);
+    if (epoch != PARTITION_ANY_EPOCH && epoch != own_epoch) {
+        return epoch < own_epoch ? STATUS_STALE : STATUS_OUT_OF_ORDER;
     }
     out->range = route_shard(api->options.route, shard)->range;
-    out->topic_epoch = route_topic_first_epoch(stream, shard);
+    out->topic_epoch = out->link.first_epoch;
     out->uses_append_time = topic->log_append_time;
     enum status status = shard_committed_tally(out->shard, &out->committed);
     if (status == STATUS_OK &&

@@ -5,9 +5,11 @@
 #include "broker/stream/api/internal.h"
 #include "broker/stream/api/partition.h"
 #include "broker/stream/shard/ordinals.h"
+#include "proto/route/kafka.h"
 
 struct partition {
     struct shard *shard;
+    struct kafka_link link; /* all else here counts in the shard's own ordinals and epochs */
     struct hash_range range;
     uint32_t topic_epoch; /* batches of earlier epochs are not in the topic */
     bool uses_append_time;

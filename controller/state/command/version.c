@@ -121,6 +121,10 @@ static const struct since {
     {&weir__topic_control__descriptor, 1160 /* bulk */, 7},
     {&weir__topic_cursors__descriptor, 1160 /* progress */, 7},
     {&weir__cmd_queue__escrow__descriptor, 1160 /* clears */, 7},
+    {&weir__kafka_topic__descriptor, 2100 /* closed */, 8},
+    {&weir__kafka_topic__descriptor, 2101 /* hash_order */, 8},
+    {&weir__cmd_shards_sealed__shard__descriptor, 2100 /* ordinal_end */, 8},
+    {&weir__cmd_archive__resumed__descriptor, 2100 /* ordinal_end */, 8},
 };
 
 uint32_t command_field_version(const ProtobufCMessageDescriptor *message, uint32_t field)
