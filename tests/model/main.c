@@ -159,7 +159,7 @@ static const char *const usage =
     "usage: weir-model [--replicas 3|4] [--epochs N] [--records N] [--crashes N] [--corruptions N]\n"
     "                  [--disks N] [--reconfigurations N] [--holes N] [--retries N] [--sequences]\n"
     "                  [--learner] [--seal] [--trim] [--tell] [--timeouts] [--settled] [--prompt]\n"
-    "                  [--two-disks] [--limit MILLIONS] [--path]\n"
+    "                  [--bare] [--two-disks] [--limit MILLIONS] [--path]\n"
     "\n"
     "Searches every state of one shard's replicas within the bounds, with the real cores of\n"
     "replication and elections. Ends with \"exhausted\", \"limit\" or \"VIOLATION\" (exit status 1).\n"
@@ -178,6 +178,7 @@ static const char *const usage =
     "  --seal, --trim        the shard may be sealed; its log may be trimmed once\n"
     "  --tell                a commit may be told by itself, not only by the next append\n"
     "  --timeouts            leaders ask again for what nobody answered\n"
+    "  --bare                an append may also come without its batches, as a probe does\n"
     "  --settled             begin when epoch 1 is open and all is known to all\n"
     "  --prompt              every write is synced at once: larger bounds, no torn writes\n"
     "  --limit MILLIONS      stop after so many states (100)\n"
@@ -284,6 +285,7 @@ static const struct knob knobs[] = {
     {"trim", NULL, 0, &bounds.trim},
     {"tell", NULL, 0, &bounds.tell},
     {"timeouts", NULL, 0, &bounds.timeouts},
+    {"bare", NULL, 0, &bounds.bare},
     {"settled", NULL, 0, &bounds.settled},
     {"prompt", NULL, 0, &bounds.prompt},
     {"path", NULL, 0, &want_path},

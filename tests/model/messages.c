@@ -65,15 +65,27 @@ bool message_is_dead(const struct world *w, const struct message *m)
     return true;
 }
 
-/* The shell sends as many batches as it likes: here all of them, and also only the first. */
+static void add_first_batches(struct world *w, const struct message *m, uint8_t count)
+{
+    if (count < m->count) {
+        struct message part = *m;
+        memset(part.entry + count, 0, sizeof part.entry - count * sizeof part.entry[0]);
+        part.count = count;
+        message_add(w, &part);
+    }
+}
+
+/* The shell sends as many batches as it likes: here all of them, and also only the first.
+ *
+ * A leader sends none when it has to guess where a follower's log differs, which takes more epochs
+ * than the bounds allow. --bare stands for those probes: a follower then matches an append, and
+ * keeps another leader's batches behind it (R11). */
 static void add_append(struct world *w, const struct message *m)
 {
     message_add(w, m);
-    if (m->count > 1) {
-        struct message first = *m;
-        memset(first.entry + 1, 0, sizeof first.entry - sizeof first.entry[0]);
-        first.count = 1;
-        message_add(w, &first);
+    add_first_batches(w, m, 1);
+    if (bounds.bare) {
+        add_first_batches(w, m, 0);
     }
 }
 

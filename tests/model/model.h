@@ -45,7 +45,7 @@ enum model_mutant {
 struct bounds {
     uint32_t replicas, epochs, records, crashes, corruptions, disks, reconfigurations, holes,
         retries;
-    bool sequences, learner, seal, trim, tell, timeouts, settled, prompt;
+    bool sequences, learner, seal, trim, tell, timeouts, bare, settled, prompt;
     bool two_disks; /* the fourth site is a second disk of the third broker */
 };
 
