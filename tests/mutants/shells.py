@@ -77,7 +77,7 @@ MUTANTS = {
         "controller/active/elections.c", "ELECTION_ACTIVATED});\n    elections_all_rows(c);", "ELECTION_ACTIVATED});", unit("controller/rpc/controller")),
     "REGISTERED_UNCOMMITTED": Mutant(
         "controller/active/brokers.c", "command_for_call(c, call, &COMMAND(REGISTER_BROKER, register_broker, &registration), 1,\n"
-        "                             answer_register);",
+        "                         answer_register);",
         """Weir__RegisterBrokerReply early = WEIR__REGISTER_BROKER_REPLY__INIT;
         uint8_t body[64];
         early.disk_gen = 1;
