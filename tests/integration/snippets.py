@@ -52,10 +52,20 @@ VARIABLE = "|".join([
 # Typed at a terminal, at which somebody types q from time to time.
 TERMINAL = "set +o pipefail; while sleep 1; do printf q; done | script --quiet --return --command 'bash -e typed' /dev/null"
 # The default port may belong to the developer's own weir dev.
-ON_A_FREE_PORT = """port=$(python3 -c 'import socket; print(socket.create_server(("127.0.0.1", 0)).getsockname()[1])')
-weir() { case "$1 $2" in "dev env") command weir "$@" --port "$port" ;; dev*) exec weir "$@" --port "$port" ;; *) command weir "$@" ;; esac; }
+FREE_PORT = """port=$(python3 -c 'import socket; print(socket.create_server(("127.0.0.1", 0)).getsockname()[1])')
+weir() { case "$1 $2" in "dev env" | "dev reset") command weir "$@" --port "$port" ;; dev*) exec weir "$@" --port "$port" ;; *) command weir "$@" ;; esac; }
 unset AWS_ENDPOINT_URL_KINESIS
-. ./typed; wait"""
+"""
+ON_A_FREE_PORT = FREE_PORT + ". ./typed; wait"
+# Each line is typed beside a running weir dev, and must delete a stream.
+EACH_LINE_RESETS = FREE_PORT + """weir dev >weir-dev.log &
+eval "$(weir dev env)"
+while read -r line <&3; do
+    weir stream create left-over
+    eval "$line"
+    if weir stream describe left-over; then exit 1; fi
+done 3<typed
+kill $!; wait"""
 KAFKA = "docs/using/kafka.md"  # its cluster has Kafka's ports
 QUERY = """cat >app.sql <<'END'
 CREATE INPUT trades ("ticker" VARCHAR(8), "price" DOUBLE) FROM STREAM 'trades' FORMAT JSON;
@@ -121,6 +131,7 @@ TYPED = [
     Typed("docs/using/delivery-trouble.md", "cat", settles=True),
     Typed("docs/using/delivery.md", "mkdir"),
     Typed("docs/using/delivery.md", "cat", settles=True),
+    Typed("docs/using/dev.md", "weir dev reset", run=EACH_LINE_RESETS),
     Typed("docs/using/dev.md", "weir dev", run=ON_A_FREE_PORT),
     Typed("docs/using/firehose.md", "mkdir", "DeliveryStreamARN"),
     Typed("docs/using/firehose.md", "cat", settles=True),
