@@ -2,6 +2,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/formats.h"
+#include "base/minmax.h"
 #include "base/trace.h"
 #include "controller/active/admission.h"
 #include "controller/active/duty.h"
@@ -11,12 +13,15 @@
 #include "proto/schema/command_version.h"
 
 enum {
-    DOWN_AGAIN_MS = 2000, /* a death that is not in the rows by then is proposed again */
+    DOWN_AGAIN_MS = 2000,    /* a death that is not in the rows by then is proposed again */
+    VERSION_AGAIN_MS = 1000, /* likewise the brokers' version */
 };
 
 struct brokers {
     uint32_t held; /* that the log says are held */
     struct zone_names zones;
+    uint32_t proposed_version; /* of the brokers */
+    uint64_t version_due_ms;   /* it is not proposed again before then */
 };
 
 static struct brokers *own(const struct controller *c)
@@ -315,10 +320,41 @@ void brokers_consent(struct controller *c)
     judge(c);
 }
 
+/* Keeps ClusterSettings.brokers_version, which tells what a broker that is away can do. A broker
+ * that is away counts with the recorded version. So the version rises only while all brokers are
+ * connected, and it falls as soon as one older broker is. */
+static void record_brokers_version(struct controller *c)
+{
+    if (!db_meta(c->db)->has_cluster || !command_version_is_known(c, COMMAND_VERSION_8)) {
+        return;
+    }
+    uint32_t recorded = watch_settings(c->watch)->brokers_version, lowest = UINT32_MAX;
+    size_t count = 0;
+    const struct db_broker *rows = watch_brokers(c->watch, &count);
+    for (size_t i = 0; i < count; i++) {
+        const struct client *client = brokers_client(c, rows[i].id);
+        if (rows[i].mode != DB_BROKER_REMOVED) {
+            uint64_t version = client == NULL
+                                   ? recorded
+                                   : max_u64(session_commands(client->session), OLDEST_COMMAND);
+            lowest = (uint32_t)min_u64(lowest, version);
+        }
+    }
+    bool is_under_way =
+        lowest == own(c)->proposed_version && controller_now(c) < own(c)->version_due_ms;
+    if (lowest != UINT32_MAX && lowest != recorded && !is_under_way) {
+        Weir__CmdVersionReached reached = WEIR__CMD_VERSION_REACHED__INIT;
+        reached.brokers_version = own(c)->proposed_version = lowest;
+        own(c)->version_due_ms = controller_now(c) + VERSION_AGAIN_MS;
+        command_of_ours(c, &COMMAND(VERSION_REACHED, version_reached, &reached), 1);
+    }
+}
+
 static uint64_t tick(struct controller *c)
 {
     liveness_tick(&c->liveness, controller_now(c));
     judge(c);
+    record_brokers_version(c);
     return controller_now(c) + LIVENESS_STALL_MS / 5;
 }
 

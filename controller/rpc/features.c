@@ -17,6 +17,8 @@ enum status brokers_check_feature(const struct controller *c, enum broker_featur
     bool is_used = feature == FEATURE_KAFKA    ? settings->has_kafka
                    : feature == FEATURE_QUEUES ? settings->has_queues
                                                : settings->archive != NULL;
+    /* Version 7 has all these features. A broker that returns with an older one is rejected. */
+    bool away_knows = settings->brokers_version >= COMMAND_VERSION_7;
     size_t count = 0;
     const struct db_broker *brokers = watch_brokers(c->watch, &count);
     for (size_t i = 0; i < count && !is_used; i++) {
@@ -27,7 +29,7 @@ enum status brokers_check_feature(const struct controller *c, enum broker_featur
                              "it first",
                              brokers[i].id, what);
         }
-        if (client == NULL && !brokers_is_gone(c, &brokers[i])) {
+        if (client == NULL && !away_knows && !brokers_is_gone(c, &brokers[i])) {
             /* One that counts as alive is about to register. */
             return error_set(error, brokers[i].alive ? STATUS_UNAVAILABLE : STATUS_UNSUPPORTED,
                              "broker-%u is away and may run an older version, which does not know "

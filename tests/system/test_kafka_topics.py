@@ -380,6 +380,35 @@ def test_a_topic_that_comes_back_from_the_archive_has_a_new_id(bin_dir, tmp_path
         assert offset >= 2**40 and contents(kafka, name) == {0: "a", 1: "b", offset: "c"}
 
 
+def test_the_first_topic_and_queue_do_not_wait_for_a_broker_of_this_release(bin_dir):
+    with Cluster(bin_dir, controllers=1, brokers=4, deliveries=0, analysts=0, archivists=0) as cluster:
+        cluster.create("orders", 1)
+        cluster.local("kill", "broker-4")
+        cluster.local("term", "controller-1")
+        cluster.local("start", "controller-1")  # which has then never seen broker-4
+        wait_for("it is switched on", 30, lambda: cluster.run("weirctl", "stream", "kafka", "orders", "on", check=False).returncode == 0)
+        cluster.run("weir", "queue", "create", "jobs")
+
+
+@pytest.mark.parametrize("history", ["never upgraded", "rolled back"])
+def test_the_first_topic_waits_for_an_older_broker_that_is_away(bin_dir, history):
+    def switch():
+        return cluster.run(f"{bin_dir}/weirctl", "stream", "kafka", "orders", "on", check=False)
+
+    old = programs_of("4891400d")
+    with Cluster(old, controllers=1, deliveries=0, analysts=0, archivists=0) as cluster:
+        cluster.create("orders", 1)
+        for name in "controller-1", "broker-1", "broker-2", *(["broker-3"] if history == "rolled back" else []):
+            cluster.local("restart", name, "--bin", bin_dir)
+        if history == "rolled back":
+            wait_for("all are upgraded", 60, lambda: cluster.run(f"{bin_dir}/weirctl", "upgrade", "check", check=False).returncode == 0)
+            cluster.local("restart", "broker-3", "--bin", old)
+            wait_for("it is back", 60, lambda: cluster.run(f"{bin_dir}/weirctl", "upgrade", "check", check=False).returncode == 0)
+        wait_for("broker-3 is named", 30, lambda: "broker-3 runs an older version" in switch().stderr)
+        cluster.local("kill", "broker-3")
+        wait_for("it is away", 30, lambda: "broker-3 is away and may run an older version" in switch().stderr)
+
+
 def test_the_switch_needs_an_upgrade_and_prevents_a_rollback(bin_dir, tmp_path):
     def switch():
         return cluster.run(f"{bin_dir}/weirctl", "stream", "kafka", "orders", "on", check=False)

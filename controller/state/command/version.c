@@ -38,6 +38,7 @@ static const struct since {
     {&weir__command__descriptor, WEIR__COMMAND__KIND_NOTED, 3},
     {&weir__cmd_ring__descriptor, 9 /* change */, 3},
     {&weir__command__descriptor, WEIR__COMMAND__KIND_VERSION_REACHED, 4},
+    {&weir__cmd_version_reached__descriptor, 2000 /* brokers_version */, 8},
     {&weir__table_info__descriptor, 12 /* ttl_attribute */, 4},
     {&weir__table_control__descriptor, 6 /* ttl */, 4},
     {&weir__table_control__descriptor, 7 /* index_units */, 4},
@@ -240,6 +241,11 @@ void command_version_reached(struct db *db, const Weir__Command *command, struct
         if (leaves_1_0) {
             queues_mark_unread(db);
         }
+    }
+    uint32_t brokers_version = command->version_reached->brokers_version;
+    if (brokers_version != 0 && brokers_version != settings->brokers_version) {
+        settings->brokers_version = brokers_version;
+        db_settings_put(db, settings);
     }
     weir__cluster_settings__free_unpacked(settings, NULL);
 }
