@@ -1,9 +1,11 @@
-# Runs the two halves of .ci/run for every change, and three hours of the full suite every night (docs/internals/testing.md).
+# Runs the two halves of .ci/run for every change, also the release tier for a tag, and three hours of the full suite every night
+# (docs/internals/testing.md). The results of the last two are uploaded as tests/costs, for a maintainer to commit.
 name: CI
 
 on:
   push:
     branches: [main]
+    tags: ["*"]
   pull_request:
   schedule:
     - cron: "17 2 * * *"
@@ -20,7 +22,9 @@ jobs:
       fail-fast: false
       matrix:
         debian: [12, 13]
-        options: ${{ fromJSON(github.event_name == 'schedule' && '["--full --for 3h"]' || '["", "--ci"]') }}
+        options: >-
+          ${{ fromJSON(github.event_name == 'schedule' && '["--full --for 3h --record"]'
+          || github.ref_type == 'tag' && '["", "--ci", "--release --record"]' || '["", "--ci"]') }}
     container:
       image: debian:${{ matrix.debian }}
       options: --privileged --init --shm-size 4g # fault tests make network namespaces and mounts
@@ -49,6 +53,11 @@ jobs:
         with:
           path: /var/cache/weir-ci
           key: ${{ steps.cache.outputs.cache-primary-key }}
+      - uses: actions/upload-artifact@v4
+        if: ${{ !cancelled() && contains(matrix.options, '--record') }}
+        with:
+          name: results-${{ strategy.job-index }}
+          path: tests/costs
       - uses: actions/upload-artifact@v4
         if: failure()
         with:

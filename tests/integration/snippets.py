@@ -180,7 +180,7 @@ OTHERS = {
     ("docs/internals/queues.md", ""): "a diagram, the record format, and a benchmark",
     ("docs/CONTRIBUTING.md", "scripts/setup --tests"): "builds the tree once more",
     ("docs/CONTRIBUTING.md", "tests/run --only"): "is a step of tests/run",
-    ("docs/internals/testing.md", "tests/run --full"): "takes hours: tests/runner has the options",
+    ("docs/internals/testing.md", "tests/run --"): "takes hours: tests/runner has the options",
     ("docs/operating/membership.md", "weirctl certificates"): "copies to other machines: tests/system/test_certificates.py",
     ("docs/operating/recovery.md", "weirctl queue give-up"): "needs a damaged ledger: tests/system/test_queue_recovery.py",
     ("docs/reference/delivery-targets.md", "[lake]"): "a worker's file: tests/system/test_store_credentials.py",
