@@ -14,6 +14,7 @@ struct admin_question {
     enum rpc_method method;
     ProtobufCMessage *body; /* copied before admin_ask() returns; a field `request` is filled in */
     bool changes;           /* asked again when an answer is lost, with the same request id */
+    const uint8_t *request; /* that id, to go on after a timeout; NULL: a new one */
     const char *stream;     /* checked, and what `then` is about; NULL: none */
     /* Makes the result; NULL: malformed, or out of memory. Without it there is none. */
     void *(*take)(struct bytes reply);
@@ -65,6 +66,15 @@ struct admin_read {
 };
 NODISCARD enum weir_status admin_read(struct weir_client *client, struct admin_read *read,
                                       uint32_t timeout_ms, struct weir_error *error);
+
+/* As weir_controllers_backup(), but after each timeout it waits on for the same copy if `goes_on`
+ * returns true. Both functions get `context`, on the calling thread. */
+struct weir_backup;
+NODISCARD enum weir_status admin_backup(struct weir_client *client,
+                                        bool (*write)(const void *data, size_t size, void *context),
+                                        bool (*goes_on)(void *context), void *context,
+                                        uint32_t timeout_ms, struct weir_backup *out,
+                                        struct weir_error *error);
 
 /* ---- for `then`: a question that goes on ---- */
 

@@ -112,13 +112,17 @@ static void ask(struct net_mail *mail)
 /* ---- asking ---- */
 
 /* NULL: out of memory. */
-static ProtobufCMessage *copy_with_request_id(ProtobufCMessage *body)
+static ProtobufCMessage *copy_with_request_id(ProtobufCMessage *body, const uint8_t *given)
 {
     uint8_t request[REQUEST_ID_BYTES];
     const ProtobufCFieldDescriptor *field =
         protobuf_c_message_descriptor_get_field_by_name(body->descriptor, "request");
     if (field != NULL) {
-        random_fill(request, sizeof(request));
+        if (given != NULL) {
+            memcpy(request, given, sizeof(request));
+        } else {
+            random_fill(request, sizeof(request));
+        }
         const ProtobufCBinaryData id = {.data = request, .len = sizeof(request)};
         memcpy((char *)body + field->offset, &id, sizeof(id));
     }
@@ -146,7 +150,7 @@ NODISCARD static enum status job_new(struct weir_client *client,
         return status;
     }
     struct admin_job *job = calloc(1, sizeof(*job));
-    ProtobufCMessage *body = copy_with_request_id(question->body);
+    ProtobufCMessage *body = copy_with_request_id(question->body, question->request);
     if (job == NULL || body == NULL) {
         protobuf_c_message_free_unpacked(body, NULL);
         free(job);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/random.h"
 #include "base/sha256.h"
 #include "client/admin/admin.h"
 #include "proto/schema/life.pb-c.h"
@@ -38,6 +39,7 @@ struct fetch {
     bool (*write)(const void *data, size_t size, void *context);
     void *context;
     uint32_t timeout_ms;
+    uint8_t request[REQUEST_ID_BYTES];
     struct sha256 digest;
     uint64_t copy, offset, bytes, head;
     uint8_t hash[HASH_BYTES];
@@ -87,8 +89,11 @@ static enum weir_status fetch_piece(struct fetch *f, struct weir_error *error)
     Weir__Backup *piece = NULL;
     message.copy = f->copy;
     message.offset = f->offset;
-    const struct admin_question question = {
-        .method = RPC_BACKUP, .body = &message.base, .changes = true, .take = unpack_piece};
+    const struct admin_question question = {.method = RPC_BACKUP,
+                                            .body = &message.base,
+                                            .changes = true,
+                                            .request = f->request,
+                                            .take = unpack_piece};
     enum weir_status status =
         admin_ask(f->client, &question, ADMIN_WAIT(f->timeout_ms, &piece, error));
     if (status == WEIR_OK) {
@@ -107,17 +112,22 @@ static enum weir_status check_hash(struct fetch *f, struct weir_error *error)
                : handle_error(error, STATUS_CORRUPT, "the copy is damaged: ask for another one");
 }
 
-enum weir_status weir_controllers_backup(
-    struct weir_client *client, bool (*write)(const void *data, size_t size, void *context),
-    void *context, uint32_t timeout_ms, struct weir_backup *out, struct weir_error *error)
+enum weir_status admin_backup(struct weir_client *client,
+                              bool (*write)(const void *data, size_t size, void *context),
+                              bool (*goes_on)(void *context), void *context, uint32_t timeout_ms,
+                              struct weir_backup *out, struct weir_error *error)
 {
     struct fetch f = {
         .client = client, .write = write, .context = context, .timeout_ms = timeout_ms};
     f.digest = sha256_begin();
+    random_fill(f.request, sizeof(f.request));
     enum weir_status status = WEIR_OK;
+    bool is_late = false;
     do {
         status = fetch_piece(&f, error);
-    } while (status == WEIR_OK && f.offset < f.bytes);
+        is_late = status == WEIR_TIMEOUT || status == WEIR_UNCERTAIN || status == WEIR_UNAVAILABLE;
+    } while (status == WEIR_OK ? f.offset < f.bytes
+                               : is_late && goes_on != NULL && goes_on(context));
     if (status == WEIR_OK) {
         status = check_hash(&f, error);
     }
@@ -125,4 +135,11 @@ enum weir_status weir_controllers_backup(
         *out = f.result;
     }
     return status;
+}
+
+enum weir_status weir_controllers_backup(
+    struct weir_client *client, bool (*write)(const void *data, size_t size, void *context),
+    void *context, uint32_t timeout_ms, struct weir_backup *out, struct weir_error *error)
+{
+    return admin_backup(client, write, NULL, context, timeout_ms, out, error);
 }

@@ -13,6 +13,7 @@
 #include "base/random.h"
 #include "controller/active/stamps.h"
 #include "controller/state/secret/secret.h"
+#include "lib/archive/cut.h"
 #include "lib/archive/wire.h"
 #include "proto/schema/archive_rules.h"
 #include "proto/schema/command_version.h"
@@ -36,6 +37,8 @@ struct archive {
     uint64_t line;             /* that the next two are of */
     Weir__ArchivedState state; /* line 0: none was reported */
     uint64_t saved_ms;         /* no unsaved change is known to be older */
+    uint64_t cut_ms;           /* the newest in that line; 0: none was reported */
+    uint64_t queues_version;   /* at `applied_index` */
     char restore_error[ERROR_TEXT_BYTES];
     struct archive_confirmed confirmed;
 };
@@ -72,6 +75,11 @@ uint64_t archive_state_lag_ms(const struct controller *c, uint64_t *out_bytes)
     uint64_t now_ms = controller_clock_ms(c);
     *out_bytes = a->state.bytes;
     return a->state.index >= a->applied_index ? 0 : now_ms - min_u64(now_ms, a->saved_ms);
+}
+
+uint64_t archive_cut_ms(const struct controller *c)
+{
+    return own(c)->cut_ms <= controller_clock_ms(c) ? own(c)->cut_ms : 0; /* it may be set back */
 }
 
 /* ---- workers ---- */
@@ -211,6 +219,10 @@ static bool take_sync(struct controller *c, const Weir__ArchiveSync *in)
         archive_confirm(c, in);
     }
     take_state(own(c), in->state);
+    if (in->state != NULL && in->state->line == own(c)->line &&
+        in->cut_ms <= controller_clock_ms(c)) {
+        own(c)->cut_ms = max_u64(archive_cut_ms(c), in->cut_ms);
+    }
     if (own(c)->state.line != 0) {
         stamps_note_archive(c, own(c)->state.line, own(c)->state.index);
     }
@@ -288,16 +300,20 @@ static void add_streams(const struct controller *c, Weir__ArchiveSyncReply *repl
     }
 }
 
-/* A23: before when all records of all workers are in the store. */
-static uint64_t all_safe_ms(const struct archive *a)
+/* A23: before when all records of all workers are in the store. Streams and workers that are not safe
+ * as of `stuck_ms` are left out. */
+static uint64_t all_safe_ms(const struct archive *a, uint64_t stuck_ms)
 {
     uint64_t safe_ms = UINT64_MAX;
     for (size_t i = 0; i < a->count; i++) {
         const struct archive_worker *worker = &a->workers[i];
         bool is_older_release = worker->reports != NULL && worker->reports_ms == 0;
-        safe_ms = is_older_release ? safe_ms : min_u64(safe_ms, worker->reports_ms);
+        if (!is_older_release && worker->reports_ms >= stuck_ms) {
+            safe_ms = min_u64(safe_ms, worker->reports_ms);
+        }
         for (size_t r = 0; worker->reports != NULL && r < worker->report_count; r++) {
-            safe_ms = min_u64(safe_ms, worker->reports[r].safe_ms);
+            uint64_t stream_ms = worker->reports[r].safe_ms;
+            safe_ms = stream_ms >= stuck_ms ? min_u64(safe_ms, stream_ms) : safe_ms;
         }
     }
     return max_u64(safe_ms, 1);
@@ -343,7 +359,13 @@ static void reply_sync(struct controller *c, struct session_call *call, const We
     reply.workers = names;
     reply.rows = rows;
     reply.streams_version = streams_version(c, reply.time_ms);
-    reply.safe_ms = in->flush_ms != 0 ? all_safe_ms(a) : 0;
+    if (in->flush_ms != 0) {
+        reply.safe_ms = all_safe_ms(a, 0);
+        reply.unstuck_safe_ms =
+            all_safe_ms(a, reply.time_ms - min_u64(reply.time_ms, ARCHIVE_STUCK_MS));
+    }
+    reply.cut_ms = archive_cut_ms(c);
+    reply.command_version = watch_settings(c->watch)->command_version;
     add_generation(c, &reply);
     reply.state = a->state.line != 0 ? &a->state : NULL;
     reply.stored_index = stamps_of_archive(c, a->line);
@@ -459,6 +481,7 @@ static void follow_line(struct controller *c)
     uint64_t line = archive_settings(c) != NULL ? archive_settings(c)->line : 0;
     if (line != a->line || line == 0) {
         a->line = line;
+        a->cut_ms = 0;
         a->saved_ms = controller_clock_ms(c);
         weir__archived_state__init(&a->state);
     }
@@ -498,7 +521,10 @@ static void on_applied(struct controller *c, const struct db_changes *changes)
         a->saved_ms = controller_clock_ms(c);
     }
     a->applied_index = db_meta(c->db)->applied_index;
-    if (of_streams || changes->settings || changes->for_archive) {
+    bool of_queues = a->queues_version != db_queue_totals(c->db)->version &&
+                     archive_settings(c) != NULL && archive_settings(c)->covers_all;
+    a->queues_version = db_queue_totals(c->db)->version; /* also of topics and subscriptions */
+    if (of_streams || of_queues || changes->settings || changes->for_archive) {
         a->needed_index = a->applied_index;
     }
     for (size_t i = 0; i < changes->shards.count; i++) {

@@ -49,6 +49,8 @@ static inline bool archive_worker_is_here(const struct controller *c,
 {
     return controller_now(c) < worker->gone_ms;
 }
+/* The newest cut that a worker has reported, in cluster time. 0: none, as without `covers_all`. */
+uint64_t archive_cut_ms(const struct controller *c);
 /* Why the last RESUME was rejected, or "". */
 const char *archive_restore_error(const struct controller *c);
 

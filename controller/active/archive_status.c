@@ -136,6 +136,9 @@ static void view_fill(struct view *v)
         return;
     }
     status->lag_ms = status->state_lag_ms = archive_state_lag_ms(c, &status->state_bytes);
+    if (status->settings->covers_all && archive_cut_ms(c) != 0) {
+        status->lag_ms = max_u64(status->lag_ms, controller_clock_ms(c) - archive_cut_ms(c));
+    }
     status->disks_last_s = archive_disks_last_s(c, &status->fullest_broker);
     status->living_line = archive_neighbors(c).line;
     add_workers(v);

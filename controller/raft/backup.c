@@ -60,6 +60,8 @@ enum status backup_head_read(const char text[BACKUP_HEAD_BYTES], struct backup_h
         head.index == 0 || head.term == 0 || head.bytes == 0) {
         return error_set(error, STATUS_INVALID, "its head cannot be understood");
     }
+    const char *cut = strstr(copy, "\ncut ");
+    head.cut_ms = cut == NULL ? 0 : strtoull(cut + strlen("\ncut "), NULL, 10);
     *out = head;
     return STATUS_OK;
 }

@@ -9,6 +9,7 @@
  *     sha256 HEX       ditto
  *     time N           when it was taken, Unix milliseconds
  *     software TEXT
+ *     cut N            only from weir-archivist fetch-state: the cut that belongs to it
  *
  * Secrets in it are sealed under the cluster key, which is not in it. Any thread. */
 #pragma once
@@ -27,6 +28,7 @@ enum {
 struct backup_head {
     uint8_t cluster[CLUSTER_ID_BYTES];
     uint64_t index, term, bytes, time_ms;
+    uint64_t cut_ms; /* 0: it has none. Only read */
     uint8_t hash[BACKUP_HASH_BYTES];
     char software[BACKUP_SOFTWARE_BYTES];
 };

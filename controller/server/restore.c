@@ -187,7 +187,7 @@ enum status server_restore(const char *file, bool from_archive, const char *dire
         status = db_renew(state, &index, error);
     }
     if (status == STATUS_OK && from_archive) {
-        status = db_renew_from_archive(state, error);
+        status = db_renew_from_archive(state, head.cut_ms, error);
     }
     if (status == STATUS_OK) {
         status = mark(directory, "restored-from", file, error);

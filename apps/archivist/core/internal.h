@@ -132,6 +132,11 @@ NODISCARD enum status packs_check_withheld(struct archive_job *job,
 NODISCARD enum status pack_get_fragment(struct archive_job *job, const struct archive_packs *packs,
                                         const struct archive_packed *packed, struct buf *out);
 
+/* ---- cut.c ---- */
+
+/* A61: the latest append time that the job may take from a line; UINT64_MAX: any. */
+uint64_t cut_of_line(const struct archive_job *job, uint64_t line);
+
 /* ---- resume.c ---- */
 
 /* Ends RESTORING, once the row has all that the store has. `producers`: of its head. */

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "apps/archivist/core/object.h"
+#include "lib/archive/cut.h"
 
 /* What a job knows of the cluster, as of its start. */
 struct archive_view {
@@ -25,6 +26,10 @@ struct archive_view {
     bool has_siblings;     /* the store has lines that are neither this cluster's nor old ones */
     bool defers_repair;    /* archive_advance() leaves damage to a later job */
     uint64_t packed_end;   /* how far this worker had uploaded a RESTORING shard; 0: not known */
+    bool has_version_8;    /* the cluster may write what release 1.2 cannot read */
+    uint64_t cut_ms;       /* the newest cut in the store; 0: none is known */
+    struct archive_cut restored_cuts[ARCHIVE_CUTS_MAX]; /* the newest first; line 0: no more */
+    bool is_own_log; /* the shard is Weir's own, such as a ledger, so those cuts apply to it */
 };
 
 /* What a sweep leaves for the next mark. */
@@ -150,8 +155,18 @@ NODISCARD enum status archive_sweep(struct archive_job *job, struct archive_swep
  * is known to have (A18). `carried` is the result at the previous change, or 0. */
 uint64_t archive_carry_settled_end(const struct archive_row *old, const struct archive_row *row,
                                    uint64_t state_ms, uint64_t carried);
-/* Deletes the packs and states that no restore needs. It needs no row. */
+/* Deletes the packs, states and cuts that no restore needs. It needs no row. */
 NODISCARD enum status archive_sweep_cluster(struct archive_job *job);
+
+/* ---- cuts: no row ---- */
+
+/* Says that all logs are in the store up to `time_ms`, and that a state with at least this `index` has
+ * all changes that belong to them (A60). `is_ahead`: a stuck shard is left out. */
+NODISCARD enum status archive_cut_write(struct archive_job *job, uint64_t time_ms, uint64_t index,
+                                        bool is_ahead);
+/* Whether a restore from `state` can use the cut of that name, and should prefer it to `than`, which
+ * may be "". Pure. */
+bool archive_cut_is_better(const char *name, const char *than, const char *state);
 
 /* ---- reading: no tenure ---- */
 

@@ -92,7 +92,8 @@ static enum status open_trailer(struct bytes in, uint32_t magic, struct reader *
     }
     *out = reader_of(bytes_of(in.data, in.size - ARCHIVE_TRAILER_BYTES));
     uint32_t format = format_of(in);
-    return format >= OLDEST_ARCHIVE && format <= FORMAT_ARCHIVE ? STATUS_OK : STATUS_UNSUPPORTED;
+    return format >= OLDEST_ARCHIVE && format <= FORMAT_WITH_ORDINALS ? STATUS_OK
+                                                                      : STATUS_UNSUPPORTED;
 }
 
 static enum status close_reader(const struct reader *in)

@@ -48,7 +48,7 @@ struct archive_name archive_name_of(uint64_t shard, enum archive_kind kind,
                                     const struct archive_object *object);
 /* Of all of a shard's objects in a line, followed by `rest`. */
 struct archive_name archive_shard_prefix(uint64_t line, uint64_t shard, const char *rest);
-/* Of all of a line's "packs" or "state", followed by `rest`. */
+/* Of all of a line's "packs", "state" or "cuts", followed by `rest`. */
 struct archive_name archive_line_prefix(uint64_t line, const char *folder, const char *rest);
 struct archive_name archive_pack_name(uint64_t line, uint64_t time_ms, uint64_t worker,
                                       uint64_t attempt);
@@ -65,14 +65,14 @@ bool archive_name_unfinished(const char *name, struct archive_name *out);
 uint64_t archive_name_line(const char *name);
 /* The shard that a piece, page or head would belong to. */
 uint64_t archive_name_shard(const char *name);
-/* When a pack or a state was written; 0: it is neither. */
+/* When a pack or a state was written, or the time of a cut; 0: it is none of them. */
 uint64_t archive_name_time(const char *name);
 
-/* The last log entry in a state; 0: it is none. */
+/* The last log entry in a state, or the one that a cut needs; 0: it is neither. */
 uint64_t archive_name_index(const char *name);
 /* Orders the states of a line, whatever the clocks did. `than` may be "". */
 bool archive_state_is_newer(const char *name, const char *than);
-/* Ends the name of a state that was uploaded before all of its records (A23). */
+/* Ends the name of a state or a cut that was uploaded before all of its records (A23). */
 #define ARCHIVE_STATE_AHEAD ".ahead"
 
 /* ---- searches ---- */

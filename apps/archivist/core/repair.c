@@ -278,6 +278,9 @@ enum status repair_tree(struct archive_job *job, const struct archive_packs *pac
 static void add_known_end(const struct salvage *s, struct archive_tip *tip)
 {
     uint64_t end = max_u64(max_u64(s->known_end, s->copies.newest.end), s->job->view.packed_end);
+    if (s->is_cut && s->cut_end >= tip->end && !ARCHIVE_MUTANT(END_BEYOND_CUT)) {
+        end = min_u64(end, s->cut_end);
+    }
     if (end > tip->end && !tip->is_sealed && !ARCHIVE_MUTANT(RESTORE_FORGETS_END)) {
         tip->end = end;
         tip->crc = 0;

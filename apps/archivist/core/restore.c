@@ -226,6 +226,9 @@ static enum status try_head(struct adoption *adoption, struct archive_object hea
         (found->is_provisional && !is_old_line(&job->view, head.line))) {
         return STATUS_CORRUPT;
     }
+    if (found->tip.last_ms > cut_of_line(job, head.line) && !ARCHIVE_MUTANT(HEAD_BEYOND_CUT)) {
+        return STATUS_CORRUPT;
+    }
     status = check_whole(job, &head, found);
     if (status == STATUS_OK && job->row.state == ARCHIVE_BEHIND) {
         status = check_log(job, found);

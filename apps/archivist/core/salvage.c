@@ -124,6 +124,21 @@ static enum status take_batch(struct salvage *s, const struct batch_header *h, c
     return job_fail(s->job, status, "a piece");
 }
 
+/* A61: this batch is later than its line's cut, and so are all that follow it there. A newer line may
+ * still continue the log, with the LINEAGE of the restore that made the cut. */
+static void end_at_cut(struct salvage *s, uint64_t line, uint64_t offset)
+{
+    if (offset >= s->chain.tip.end &&
+        (!s->is_cut || s->cut_end < s->chain.tip.end || offset < s->cut_end)) {
+        s->is_cut = true;
+        s->cut_end = offset;
+    }
+    for (size_t i = copies_search(&s->copies, offset); i < s->copies.count; i++) {
+        struct copy *later = &s->copies.all[i];
+        later->next = copies_line_of(&s->copies, later) == line ? later->object.end : later->next;
+    }
+}
+
 /* Takes the batches that follow without a hole and begin below `until`. */
 static enum status take_batches(struct salvage *s, struct copy *copy, struct bytes body,
                                 uint64_t until)
@@ -136,6 +151,7 @@ static enum status take_batches(struct salvage *s, struct copy *copy, struct byt
                               : copy->kind == COPY_FRAGMENT
                                   ? copies_fragment_abandoned_from(&s->copies, copy)
                                   : UINT64_MAX;
+    uint64_t line = copies_line_of(&s->copies, copy), cut_ms = cut_of_line(s->job, line);
     bool is_abandoned = false;
     for (size_t place = 0; status == STATUS_OK && archive_batch_find(body, &place, &h);
          place += batch_bytes(&h)) {
@@ -146,6 +162,12 @@ static enum status take_batches(struct salvage *s, struct copy *copy, struct byt
         is_abandoned = batch_end(&h) > abandoned_from || is_of_abandoned_log(s, &h);
         if (batch_end(&h) <= s->at || is_abandoned) {
             continue;
+        }
+        if (h.append_ms > cut_ms && !ARCHIVE_MUTANT(BATCH_BEYOND_CUT)) {
+            if (!copy->is_foreign) {
+                end_at_cut(s, line, h.base_offset);
+            }
+            return STATUS_OK;
         }
         if (h.base_offset > s->at || h.base_offset >= until) {
             copy->next = ARCHIVE_MUTANT(SALVAGE_ENDS_AT_DAMAGE) ? copy->next : h.base_offset;

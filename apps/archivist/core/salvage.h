@@ -71,7 +71,8 @@ struct salvage {
     size_t count, capacity;
     struct chain chain; /* for the next piece; its tip follows the last batch taken */
     uint64_t known_end; /* copies that were tried say that the shard went this far */
-    bool has_log_failed;
+    uint64_t cut_end;   /* but what follows this offset is later than a cut, if `is_cut` */
+    bool is_cut, has_log_failed;
 
     uint64_t at, end; /* what is still to be filled */
     size_t spent;     /* the copies before this one have nothing more */

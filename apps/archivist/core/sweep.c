@@ -7,6 +7,8 @@
 #include "base/idmap.h"
 #include "base/list.h"
 
+enum { CUT_FUTURE_MS = 6 * 3600 * 1000 }; /* no sweep takes so long */
+
 bool archive_sweep_is_due(const struct archive_row *row, const struct archive_view *view)
 {
     uint64_t mark_ms = row->mark.time_ms;
@@ -288,6 +290,19 @@ static enum status sweep_state(void *context, const char *name, uint64_t bytes)
     return is_old ? job_remove(job, name) : sweep_unfinished(job, name);
 }
 
+/* The newest state needs the cuts from its time on. One from the future would hide all later ones. */
+static enum status sweep_cut(void *context, const char *name, uint64_t bytes)
+{
+    (void)bytes;
+    const struct states *states = context;
+    struct archive_job *job = states->job;
+    uint64_t time_ms = archive_name_time(name), state_ms = archive_name_time(states->newest.text);
+    bool is_old = time_ms < state_ms && time_ms + job->view.keep_ms / 2 < job->view.now_ms;
+    bool is_future = time_ms > max_u64(job->view.now_ms, state_ms) + CUT_FUTURE_MS;
+    return time_ms != 0 && (is_old || is_future) ? job_remove(job, name)
+                                                 : sweep_unfinished(job, name);
+}
+
 enum status archive_sweep_cluster(struct archive_job *job)
 {
     const struct archive_io *io = job->io;
@@ -304,6 +319,10 @@ enum status archive_sweep_cluster(struct archive_job *job)
         uint64_t line = i == 0 ? view->line : view->old_lines[i - 1];
         status = io->list(io->context, archive_line_prefix(line, "state", "").text, sweep_state,
                           &states, &job->error);
+        if (status == STATUS_OK) {
+            status = io->list(io->context, archive_line_prefix(line, "cuts", "").text, sweep_cut,
+                              &states, &job->error);
+        }
         if (status == STATUS_OK) {
             status = io->list(io->context, archive_line_prefix(line, "packs", "").text, sweep_pack,
                               &packs, &job->error);

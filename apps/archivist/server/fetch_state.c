@@ -9,22 +9,19 @@
 
 #include <curl/curl.h>
 
+#include "apps/archivist/server/state_file.h"
 #include "apps/archivist/server/worker.h"
 #include "base/array.h"
 #include "base/cleanup.h"
 #include "base/config.h"
 #include "base/date.h"
-#include "base/hex.h"
 #include "base/json.h"
-#include "base/minmax.h"
-#include "base/sha256.h"
 #include "lib/archive/location.h"
 #include "lib/objects/credentials.h"
 #include "lib/objects/proxy.h"
 
 enum {
     KEY_BYTES = 1024,
-    STATE_HEAD_BYTES = 1024, /* lines of text, with the hash of what follows */
     PART_BYTES = 8 * 1024 * 1024,
     TIME_BYTES = 32,
 };
@@ -322,11 +319,6 @@ static void list_states(struct search *s)
     json_array_end(&s->json);
 }
 
-static struct bytes database_of(const struct buf *state)
-{
-    return bytes_of(state->data + STATE_HEAD_BYTES, state->size - STATE_HEAD_BYTES);
-}
-
 /* CORRUPT, NOT_FOUND: an older one may do. */
 static enum status download(struct search *s, const struct found *state, struct buf *out)
 {
@@ -337,15 +329,7 @@ static enum status download(struct search *s, const struct found *state, struct 
         status = objects_get_range(s->objects, &s->target, &object,
                                    (struct objects_range){at, PART_BYTES}, out, &s->error);
     }
-    if (status != STATUS_OK || out->size <= STATE_HEAD_BYTES) {
-        return status != STATUS_OK ? status : STATUS_CORRUPT;
-    }
-    uint8_t hash[SHA256_BYTES];
-    char head[STATE_HEAD_BYTES + 1] = "", line[2 * SHA256_BYTES + 16] = "\nsha256 ";
-    memcpy(head, out->data, STATE_HEAD_BYTES);
-    sha256_of(database_of(out), hash);
-    hex_write(hash, sizeof(hash), line + strlen(line));
-    return strstr(head, line) != NULL ? STATUS_OK : STATUS_CORRUPT;
+    return status == STATUS_OK ? state_file_open(out, &s->error) : status;
 }
 
 /* The state of that name, or with "" the newest whole one. NULL: s->error says why there is none. */
@@ -367,25 +351,6 @@ static const struct found *fetch(struct search *s, const char *name, struct buf 
                         name[0] == '\0' ? "" : " of that name");
     }
     return NULL;
-}
-
-/* Gives the head the size and the hash of a changed database. */
-static enum status rewrite_head(struct buf *state, struct error *error)
-{
-    uint8_t hash[SHA256_BYTES];
-    char old[STATE_HEAD_BYTES + 1] = "", head[2 * STATE_HEAD_BYTES], hex[2 * SHA256_BYTES + 1] = "";
-    memcpy(old, state->data, STATE_HEAD_BYTES);
-    const char *from = strstr(old, "\nbytes "), *to = strstr(old, "\ntime ");
-    if (from == NULL || to == NULL) {
-        return error_set(error, STATUS_CORRUPT, "the state's head cannot be understood");
-    }
-    sha256_of(database_of(state), hash);
-    hex_write(hash, sizeof(hash), hex);
-    int size = snprintf(head, sizeof(head), "%.*s\nbytes %zu\nsha256 %s%s", (int)(from - old), old,
-                        database_of(state).size, hex, to);
-    memset(state->data, '\n', STATE_HEAD_BYTES);
-    memcpy(state->data, head, min_u64((uint64_t)size, STATE_HEAD_BYTES));
-    return STATUS_OK;
 }
 
 /* The newest whole state before `ahead` that has all its records. NOT_FOUND: there is none. */
@@ -416,10 +381,10 @@ static enum status rewind_positions(struct search *s, const struct found *ahead,
     if (status == STATUS_OK && buf_append(&joined, body->data, STATE_HEAD_BYTES) != STATUS_OK) {
         status = error_set(&s->error, STATUS_NO_MEMORY, "out of memory");
     }
-    status = status == STATUS_OK
-                 ? rewind_state(database_of(body), database_of(&old), &joined, &s->error)
-                 : status;
-    status = status == STATUS_OK ? rewrite_head(&joined, &s->error) : status;
+    status = status == STATUS_OK ? rewind_state(state_file_database(body),
+                                                state_file_database(&old), &joined, &s->error)
+                                 : status;
+    status = status == STATUS_OK ? state_file_rehash(&joined, &s->error) : status;
     if (status == STATUS_OK) {
         char when[TIME_BYTES];
         date_write(when, sizeof(when), TIME_FORMAT, archive_name_time(consistent->key));
@@ -434,6 +399,59 @@ static enum status rewind_positions(struct search *s, const struct found *ahead,
     }
     return status;
 }
+
+/* ---- the state's cut ---- */
+
+struct cut_search {
+    const struct found *state;
+    char best[KEY_BYTES];
+};
+
+static enum status consider_cut(void *context, const char *key, uint64_t bytes)
+{
+    (void)bytes;
+    struct cut_search *search = context;
+    if (archive_cut_is_better(key, search->best, search->state->key)) {
+        (void)copy_text(search->best, sizeof(search->best), key);
+    }
+    return STATUS_OK;
+}
+
+/* Adds the latest cut that fits the state to its head, if there is one. */
+static enum status add_cut(struct search *s, const struct found *state, struct buf *body,
+                           struct cut_search *out)
+{
+    char prefix[KEY_BYTES + 8], after[sizeof(prefix) + TIME_BYTES];
+    int line_bytes = (int)(name_of(state) - state->key) - (int)strlen("state/");
+    (void)snprintf(prefix, sizeof(prefix), "%.*scuts/", line_bytes, state->key);
+    (void)snprintf(after, sizeof(after), "%s%013" PRIu64, prefix, archive_name_time(state->key));
+    *out = (struct cut_search){.state = state};
+    const struct objects_listing listing = {.bucket = s->location.bucket,
+                                            .prefix = prefix,
+                                            .after = after,
+                                            .visit = consider_cut,
+                                            .context = out};
+    enum status status = objects_each(s->objects, &s->target, &listing, &s->error);
+    return status == STATUS_OK && out->best[0] != '\0'
+               ? state_file_add_cut(body, archive_name_time(out->best), &s->error)
+               : status;
+}
+
+static void describe_cut(struct search *s, const char *cut)
+{
+    char when[TIME_BYTES];
+    date_write(when, sizeof(when), TIME_FORMAT, archive_name_time(cut));
+    json_number(&s->json, "cut_ms", archive_name_time(cut));
+    if (!s->options->json) {
+        (void)printf("queues, topics and SQL come back as of %s\n", when);
+    }
+    if (strstr(strrchr(cut, '/'), ARCHIVE_STATE_AHEAD) != NULL) {
+        (void)fprintf(
+            stderr, "warning: some shard could not be uploaded up to %s, and ends earlier\n", when);
+    }
+}
+
+/* ---- the result ---- */
 
 static enum status write_file(const char *out, struct bytes body, struct error *error)
 {
@@ -464,7 +482,7 @@ static enum status count_loss(struct search *s, const struct found *state, const
         (void)printf("loses %" PRIu64 " later changes of metadata, checkpoints and tables\n",
                      changes);
     }
-    return compare_states(database_of(body), database_of(&other),
+    return compare_states(state_file_database(body), state_file_database(&other),
                           s->options->json ? &s->json : NULL, &s->error);
 }
 
@@ -472,8 +490,10 @@ static enum status take_state(struct search *s)
 {
     const struct options *o = s->options;
     AUTO(buf_release) struct buf body = {0};
+    struct cut_search cut;
     const struct found *state = fetch(s, o->state, &body);
     if (state == NULL || (is_ahead(state) && rewind_positions(s, state, &body) != STATUS_OK) ||
+        add_cut(s, state, &body, &cut) != STATUS_OK ||
         (!o->dry_run && write_file(o->out, buf_bytes(&body), &s->error) != STATUS_OK)) {
         return s->error.status;
     }
@@ -481,6 +501,9 @@ static enum status take_state(struct search *s)
     if (!o->json) {
         (void)printf("%s: %" PRIu64 " bytes from ", o->dry_run ? "dry run" : o->out, state->bytes);
         describe(stdout, s, state);
+    }
+    if (cut.best[0] != '\0') {
+        describe_cut(s, cut.best);
     }
     return o->dry_run ? count_loss(s, state, &body) : STATUS_OK;
 }

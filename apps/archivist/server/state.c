@@ -5,18 +5,21 @@
 #include <stdio.h>
 
 #include <weir/controllers.h>
+#include <zstd.h>
 
 #include "apps/archivist/server/worker.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/minmax.h"
 #include "base/trace.h"
+#include "client/admin/admin.h"
 
 enum {
-    COPY_CALL_MS = 60000, /* the first call waits for a copy of the whole state */
     PAUSE_MS = 200,
     RETRY_MS = 1000,
-    EARLY_MS_MAX = 2000,
+    POSITIONS_MS = 3000, /* beside cuts, states follow checkpoints no more often */
+    COMPRESSION_LEVEL = 1,
+    COMPRESSION_ROOM = 256 * 1024,
 };
 
 /* Its times are steady. All functions are called with the lock, and may give it up meanwhile. */
@@ -29,25 +32,61 @@ struct saver {
 };
 
 struct copy {
+    struct saver *saver;
+    ZSTD_CCtx *compressor; /* NULL: the body is plain */
     struct buf body;
     uint64_t index;
-    uint64_t before_ms, after_ms; /* cluster time */
+    uint64_t before_ms, flush_ms; /* cluster time: of its name, and of the records that it needs */
+    uint64_t cut_ms;              /* 0: it has none */
 };
 
 static void copy_release(struct copy *copy)
 {
+    (void)ZSTD_freeCCtx(copy->compressor);
     buf_release(&copy->body);
 }
 
+static bool compress_into(struct copy *copy, struct bytes plain, ZSTD_EndDirective how)
+{
+    ZSTD_inBuffer in = {.src = plain.data, .size = plain.size};
+    size_t left = 1;
+    while (how == ZSTD_e_end ? left > 0 : in.pos < in.size) {
+        if (buf_reserve(&copy->body, COMPRESSION_ROOM) != STATUS_OK) {
+            return false;
+        }
+        ZSTD_outBuffer out = {.dst = copy->body.data + copy->body.size, .size = COMPRESSION_ROOM};
+        left = ZSTD_compressStream2(copy->compressor, &out, &in, how);
+        if (ZSTD_isError(left)) {
+            return false;
+        }
+        copy->body.size += out.pos;
+    }
+    return true;
+}
+
+/* Without the lock. Only the compressed state is ever in memory. */
 static bool append(const void *data, size_t size, void *context)
 {
-    return buf_append(context, data, size) == STATUS_OK;
+    struct copy *copy = context;
+    return !worker_is_stopping(copy->saver->worker) &&
+           (copy->compressor != NULL ? compress_into(copy, bytes_of(data, size), ZSTD_e_continue)
+                                     : buf_append(&copy->body, data, size) == STATUS_OK);
 }
 
 static bool is_in_charge(const struct saver *s)
 {
     return s->worker->owns_cluster && s->worker->view.line == s->job.view.line &&
            !worker_is_stopping(s->worker);
+}
+
+/* Without the lock. A copy may take any time, while a controller is active. */
+static bool awaits_copy(void *context)
+{
+    const struct saver *s = ((struct copy *)context)->saver;
+    worker_lock(s->worker);
+    bool waits = sync_await(s->worker, CALL_MS) && is_in_charge(s);
+    worker_unlock(s->worker);
+    return waits;
 }
 
 static enum status take_copy(struct saver *s, struct copy *out)
@@ -59,11 +98,22 @@ static enum status take_copy(struct saver *s, struct copy *out)
     if (!is_in_charge(s)) {
         return STATUS_CANCELLED;
     }
-    out->body.size = 0;
-    out->before_ms = worker->view.now_ms;
+    copy_release(out);
+    *out = (struct copy){.saver = s, .before_ms = worker->view.now_ms};
+    if (worker->view.has_version_8) {
+        out->compressor = ZSTD_createCCtx();
+        if (out->compressor == NULL) {
+            return error_set(&s->job.error, STATUS_NO_MEMORY, "out of memory");
+        }
+        (void)ZSTD_CCtx_setParameter(out->compressor, ZSTD_c_compressionLevel, COMPRESSION_LEVEL);
+    }
     worker_unlock(worker);
     enum weir_status status =
-        weir_controllers_backup(worker->client, append, &out->body, COPY_CALL_MS, &backup, &why);
+        admin_backup(worker->client, append, awaits_copy, out, CALL_MS, &backup, &why);
+    if (status == WEIR_OK && out->compressor != NULL &&
+        !compress_into(out, (struct bytes){0}, ZSTD_e_end)) {
+        status = handle_error(&why, STATUS_NO_MEMORY, "out of memory");
+    }
     worker_lock(worker);
     s->copying_ms = clock_steady_ms() - began_ms;
     if (status != WEIR_OK) {
@@ -74,13 +124,16 @@ static enum status take_copy(struct saver *s, struct copy *out)
         return error_set(&s->job.error, STATUS_UNAVAILABLE, "the active controller has changed");
     }
     out->index = backup.index;
-    out->after_ms = worker->view.now_ms;
+    out->flush_ms = worker->view.now_ms;
+    out->cut_ms = worker->writes_cuts ? cuts_await_time(worker, &out->flush_ms) : 0;
     return STATUS_OK;
 }
 
 /* A shard that is stuck must not keep new streams and keys out of the store, nor anything for long. */
-static bool may_wait(const struct saver *s)
+static bool may_wait(const void *context, enum flushed so_far)
 {
+    (void)so_far;
+    const struct saver *s = context;
     const struct worker *worker = s->worker;
     uint64_t now_ms = clock_steady_ms(), lag_ms = worker->view.lag_ms;
     uint64_t until_ms = worker->state.index < worker->needed_index
@@ -101,23 +154,14 @@ static bool chains_have_begun(const struct worker *worker)
     return true;
 }
 
-/* False: the records from before that time are not all in the store. */
-static bool await_records(struct saver *s, uint64_t time_ms)
+/* False: the records that the copy needs are not all in the store, though it has waited at least so long. */
+static bool await_records(struct saver *s, const struct copy *copy, uint64_t held_ms)
 {
-    struct worker *worker = s->worker;
-    worker->flush_ms = time_ms;
-    worker->flushed_ms = 0;
-    (void)sync_await(worker, CALL_MS);
-    while (worker->flushed_ms < worker->flush_ms && may_wait(s)) {
-        worker_wait(worker);
-        worker->flush_ms = min_u64(worker->flush_ms, worker->view.now_ms); /* it may be set back */
-    }
-    bool is_flushed = worker->flushed_ms >= worker->flush_ms;
-    worker->flush_ms = 0;
-    return is_flushed;
+    s->held_ms = clock_steady_ms() + held_ms;
+    return cuts_flush(s->worker, copy->flush_ms, may_wait, s) == FLUSHED_ALL;
 }
 
-/* Jobs that wait for it are woken, and the next sync tells the other workers. */
+/* Its cut goes first, so that no restore finds it without. Jobs that wait for it are woken, and the next sync tells the other workers. */
 static enum status upload(struct saver *s, const struct copy *copy, bool is_ahead)
 {
     struct worker *worker = s->worker;
@@ -131,8 +175,14 @@ static enum status upload(struct saver *s, const struct copy *copy, bool is_ahea
         return STATUS_CANCELLED;
     }
     worker_unlock(worker);
-    enum status status = archive_put(&s->job, name, buf_bytes(&copy->body));
+    enum status status = copy->cut_ms != 0
+                             ? archive_cut_write(&s->job, copy->cut_ms, copy->index, is_ahead)
+                             : STATUS_OK;
+    status = status == STATUS_OK ? archive_put(&s->job, name, buf_bytes(&copy->body)) : status;
     worker_lock(worker);
+    if (status == STATUS_OK) {
+        cuts_note(worker, line, copy->cut_ms);
+    }
     if (status == STATUS_OK && worker->view.line == line && copy->index >= worker->state.index) {
         worker->state.line = line;
         worker->state.index = copy->index;
@@ -155,30 +205,33 @@ static enum status save(struct saver *s)
            clock_steady_ms() < s->began_ms + STATE_HELD_MS / 2) {
         worker_wait(worker);
     }
-    s->held_ms = s->began_ms + STATE_HELD_MS;
+    uint64_t waited_ms = min_u64(clock_steady_ms() - s->began_ms, STATE_HELD_MS / 2);
     enum status status = take_copy(s, &copy);
-    bool is_ahead = status == STATUS_OK && !is_first && !await_records(s, copy.after_ms);
+    copy.cut_ms = is_first ? 0 : copy.cut_ms;
+    worker->cut_began_ms = copy.cut_ms != 0 ? clock_steady_ms() : worker->cut_began_ms;
+    bool is_ahead =
+        status == STATUS_OK && !is_first && !await_records(s, &copy, STATE_HELD_MS - waited_ms);
     if (is_ahead) { /* a newer copy, which still follows the shards that are not stuck */
         status = take_copy(s, &copy);
-        s->held_ms = clock_steady_ms() + STATE_HELD_MS / 2;
-        is_ahead = status == STATUS_OK && !await_records(s, copy.after_ms);
+        is_ahead = status == STATUS_OK && !await_records(s, &copy, STATE_HELD_MS / 2);
     }
     return status == STATUS_OK ? upload(s, &copy, is_ahead) : status;
 }
 
-/* A little before `lag` is over, so that its pack replaces the regular one. A store that has failed is
- * also tried with it. One without changes shows a drill that this cluster lives (A26). */
+/* A store that has failed is also tried with it. One without changes shows a drill that this cluster
+ * lives (A26). */
 static bool is_due(const struct saver *s)
 {
     const struct worker *worker = s->worker;
     uint64_t age_ms = s->began_ms - s->saved_ms, lag_ms = worker->view.lag_ms;
     return worker->state.index < worker->needed_index || worker->state.line == 0 ||
            age_ms >= STATE_EVERY_LAGS * lag_ms ||
-           (age_ms >= lag_ms - min_u64(lag_ms / 8, EARLY_MS_MAX) &&
+           (age_ms >= max_u64(worker_period_ms(worker), worker->writes_cuts ? POSITIONS_MS : 0) &&
             (worker->state.index < worker->applied_index || worker->failing_since_ms != 0));
 }
 
-/* A large state that changes all the time takes at most a quarter of a controller's thread. */
+/* A large state that changes all the time takes at most half of a controller's thread, and a
+ * quarter if `lag` allows it. */
 void state_save(struct lane *lane)
 {
     struct worker *worker = lane->worker;
@@ -197,7 +250,8 @@ void state_save(struct lane *lane)
             trace(TRACE_WARNING, "archive", "the controllers' state: %s", s.job.error.text);
         }
         last = status;
-        uint64_t pause_ms = max_u64(min_u64(3 * s.copying_ms, s.job.view.lag_ms / 2), PAUSE_MS);
+        uint64_t most_ms = max_u64(s.job.view.lag_ms / 2, s.copying_ms);
+        uint64_t pause_ms = max_u64(min_u64(3 * s.copying_ms, most_ms), PAUSE_MS);
         s.saved_ms = status == STATUS_OK ? s.began_ms : s.saved_ms;
         not_before_ms = clock_steady_ms() + (status == STATUS_OK ? pause_ms : RETRY_MS);
     }

@@ -192,7 +192,8 @@ static enum status get(void *context, const char *name, uint64_t from, uint64_t 
 /* No repair makes use of these again, so their deletion may be repeated at any time. */
 static bool is_garbage_for_good(const char *name)
 {
-    return strstr(name, "/heads/") != NULL || strstr(name, "/state/") != NULL;
+    return strstr(name, "/heads/") != NULL || strstr(name, "/state/") != NULL ||
+           strstr(name, "/cuts/") != NULL;
 }
 
 static void note_deletion(struct worker *worker, const char *name, const struct error *rejection)

@@ -13,6 +13,7 @@
 #include "client/admin/admin.h"
 #include "lib/archive/local.h"
 #include "lib/archive/wire.h"
+#include "proto/schema/command_version.h"
 
 enum {
     SYNC_MS = 250,
@@ -248,6 +249,21 @@ static void learn_location(struct syncing *s, const Weir__ArchiveSyncReply *repl
 
 /* ---- taking the news, with the lock ---- */
 
+static void take_cuts(struct worker *worker, const Weir__ArchiveSettings *in,
+                      const Weir__ArchiveSyncReply *reply)
+{
+    struct archive_view *view = &worker->view;
+    view->has_version_8 = reply->command_version >= COMMAND_VERSION_8;
+    worker->writes_cuts = in->covers_all;
+    bool holds = in->line == view->line && view->cut_ms <= reply->time_ms;
+    view->cut_ms = max_u64(holds ? view->cut_ms : 0, reply->cut_ms);
+    for (size_t i = 0; i < ARCHIVE_CUTS_MAX; i++) {
+        view->restored_cuts[i] = i < in->n_cuts
+                                     ? (struct archive_cut){in->cuts[i]->line, in->cuts[i]->time_ms}
+                                     : (struct archive_cut){0};
+    }
+}
+
 static void take_settings(struct worker *worker, const Weir__ArchiveSyncReply *reply,
                           bool is_suspect)
 {
@@ -267,6 +283,7 @@ static void take_settings(struct worker *worker, const Weir__ArchiveSyncReply *r
             slot_remove(worker, CONTAINER_OF(node, struct slot, by_shard));
         }
     }
+    take_cuts(worker, in, reply);
     view->now_ms = reply->time_ms;
     view->line = in->line;
     worker->has_objects = in->has_objects;
@@ -363,6 +380,7 @@ static void take_flush(struct worker *worker, const Weir__ArchiveSync *request,
     }
     if (request->flush_ms != 0) {
         worker->flushed_ms = reply->safe_ms != 0 ? reply->safe_ms : request->flush_ms;
+        worker->unstuck_ms = reply->unstuck_safe_ms;
     }
 }
 
@@ -415,6 +433,7 @@ static void sync_once(struct syncing *s)
     Weir__ArchiveNeighbors neighbors = worker->neighbors;
     request.neighbors = worker->surveyed_line != 0 ? &neighbors : NULL;
     request.flush_ms = worker->flush_ms;
+    request.cut_ms = worker->view.cut_ms;
     request.loss_ms = max_u64(worker->loss_ms, 1);
     store_report(worker, &request);
     if ((now_ms >= s->reported_ms + REPORT_MS || worker->view.flush_ms != 0) &&
@@ -453,6 +472,7 @@ static void start_lanes(struct worker *worker)
         void (*run)(struct lane *lane);
         uint64_t count;
     } kinds[] = {{state_save, 1},
+                 {cuts_write, 1},
                  {lines_watch, 1},
                  {rounds_pack, 1},
                  {shards_upload, uploaders},

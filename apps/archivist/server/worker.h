@@ -7,6 +7,7 @@
  *     shards.c   a few for the pieces of this worker's shards, and one that sweeps them
  *     rounds.c   one for packs
  *     state.c    one for the controllers' state
+ *     cuts.c     one for cuts
  *     lines.c    one that watches the lines of other clusters
  *     serve.c    some that answer brokers, and some that fetch ahead for them
  *
@@ -35,7 +36,8 @@ enum {
     UPLOADERS_MAX = 16,
     STATE_EVERY_LAGS = 5,  /* a state is uploaded at least so often */
     STATE_HELD_MS = 10000, /* and may always wait so long for its records */
-    LANES_MAX = 5 + READERS + PREFETCHERS + UPLOADERS_MAX,
+    EARLY_MS_MAX = 2000,
+    LANES_MAX = 6 + READERS + PREFETCHERS + UPLOADERS_MAX,
     ROOT_BYTES = ARCHIVE_PREFIX_MAX + CLUSTER_ID_TEXT_BYTES + 2,
     STORE_KEY_BYTES = ROOT_BYTES + ARCHIVE_NAME_BYTES,
     UNREAD_MAX = 64,
@@ -121,8 +123,11 @@ struct worker {
     bool owns_cluster; /* it uploads states, and deletes them and packs */
     Weir__ArchivedState state;
     uint64_t applied_index, needed_index, stored_index;
-    uint64_t flush_ms,
-        flushed_ms; /* the records that its state waits for, and those that are there */
+    bool writes_cuts;
+    uint64_t flush_ms; /* a state or a cut waits for the records from before; 0: none does */
+    uint64_t flushed_ms, unstuck_ms; /* those that are there; the same without stuck shards */
+    uint32_t flush_waiters;
+    uint64_t cut_began_ms; /* steady: of the last cut that this worker has begun and not failed */
     bool is_adopted, wants_generation;
     uint32_t generation; /* the highest in the cluster */
     uint64_t longest_lag_ms;
@@ -190,6 +195,14 @@ static inline bool worker_is_stopping(struct worker *worker)
 static inline bool worker_has_state(const struct worker *worker)
 {
     return worker->has_objects || worker->state.line != 0;
+}
+
+/* With the lock. A little less than `lag`, so that the pack of a state or a cut replaces the regular
+ * one. */
+static inline uint64_t worker_period_ms(const struct worker *worker)
+{
+    uint64_t early_ms = worker->view.lag_ms / 8;
+    return worker->view.lag_ms - (early_ms < EARLY_MS_MAX ? early_ms : EARLY_MS_MAX);
 }
 
 /* ---- lane.c ---- */
@@ -264,6 +277,23 @@ void shards_sweep(struct lane *lane);
  * It may lack other objects too, so the shards are audited. */
 void rounds_forget_packs(struct worker *worker);
 void rounds_pack(struct lane *lane);
+
+/* ---- cuts.c: with the lock, which they give up ---- */
+
+enum flushed { FLUSHED_ALL, FLUSHED_UNSTUCK, FLUSHED_NOT };
+
+/* Has all workers upload the records from before `time_ms`, and waits for that as long as `waits` says.
+ * That function is told how far they are. */
+enum flushed cuts_flush(struct worker *worker, uint64_t time_ms,
+                        bool (*waits)(const void *context, enum flushed so_far),
+                        const void *context);
+/* The earliest cut that holds all records which were committed before now. Waits until the time has
+ * come that must be flushed for it, which is *out_flush_ms. */
+uint64_t cuts_await_time(struct worker *worker, uint64_t *out_flush_ms);
+/* The store has this cut, and a state that belongs to it. */
+void cuts_note(struct worker *worker, uint64_t line, uint64_t cut_ms);
+/* The lane. Called without the lock. */
+void cuts_write(struct lane *lane);
 
 /* ---- state.c and lines.c ---- */
 

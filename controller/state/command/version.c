@@ -75,6 +75,7 @@ static const struct since {
     {&weir__archive_settings__descriptor, 31 /* generation_line */, 5},
     {&weir__archive_settings__descriptor, 32 /* restored_index */, 5},
     {&weir__archive_settings__descriptor, 33 /* longest_lag_ms */, 5},
+    {&weir__archive_settings__descriptor, 2060 /* cuts */, 8},
     {&weir__archive_settings__descriptor, 2080 /* covers_all */, 8},
     {&weir__archive_settings__descriptor, 2081 /* allows_clear */, 8},
     {&weir__archive_control__descriptor, 2080 /* ends_all */, 8},

@@ -1,9 +1,11 @@
 /* Checkpoints, copies for Raft's snapshots, and their way back. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "base/formats.h"
 #include "controller/state/db/internal.h"
+#include "lib/archive/cut.h"
 
 enum status db_checkpoint(const char *path, uint32_t *out_pages, struct error *error)
 {
@@ -170,7 +172,8 @@ enum status db_renew(const char *path, uint64_t *out_index, struct error *error)
     return status;
 }
 
-static bool has_archive(sqlite3 *sql)
+/* For the caller to free. NULL: they cannot be read. */
+static Weir__ClusterSettings *copied_settings(sqlite3 *sql)
 {
     sqlite3_stmt *get = NULL;
     Weir__ClusterSettings *settings = NULL;
@@ -181,12 +184,38 @@ static bool has_archive(sqlite3 *sql)
             weir__cluster_settings__unpack(NULL, (size_t)sqlite3_column_bytes(get, 0), packed);
     }
     (void)sqlite3_finalize(get);
-    bool has = settings != NULL && settings->archive != NULL;
-    weir__cluster_settings__free_unpacked(settings, NULL);
-    return has;
+    return settings;
 }
 
-enum status db_renew_from_archive(const char *path, struct error *error)
+/* Stores the settings with one more cut, and without the oldest if they have too many. */
+static bool store_cut(sqlite3 *sql, Weir__ClusterSettings settings, uint64_t cut_ms)
+{
+    Weir__ArchiveSettings archive = *settings.archive;
+    Weir__ArchiveSettings__Cut newest = WEIR__ARCHIVE_SETTINGS__CUT__INIT;
+    Weir__ArchiveSettings__Cut *cuts[ARCHIVE_CUTS_MAX] = {&newest};
+    newest.line = archive.line;
+    newest.time_ms = cut_ms;
+    size_t count = 1;
+    for (; count < ARCHIVE_CUTS_MAX && count <= archive.n_cuts; count++) {
+        cuts[count] = archive.cuts[count - 1];
+    }
+    archive.cuts = cuts;
+    archive.n_cuts = count;
+    settings.archive = &archive;
+    uint8_t *packed = malloc(weir__cluster_settings__get_packed_size(&settings));
+    sqlite3_stmt *put = NULL;
+    bool is_stored =
+        packed != NULL &&
+        sqlite3_prepare_v2(sql, "UPDATE settings SET settings = ?", -1, &put, NULL) == SQLITE_OK &&
+        sqlite3_bind_blob64(put, 1, packed, weir__cluster_settings__pack(&settings, packed),
+                            SQLITE_STATIC) == SQLITE_OK &&
+        sqlite3_step(put) == SQLITE_DONE;
+    (void)sqlite3_finalize(put);
+    free(packed);
+    return is_stored;
+}
+
+enum status db_renew_from_archive(const char *path, uint64_t cut_ms, struct error *error)
 {
     char text[128];
     (void)snprintf(text, sizeof(text),
@@ -194,16 +223,19 @@ enum status db_renew_from_archive(const char *path, struct error *error)
                    DB_RESTORED_FROM_ARCHIVE);
     sqlite3 *sql = NULL;
     int code = sqlite3_open_v2(path, &sql, SQLITE_OPEN_READWRITE, NULL);
+    Weir__ClusterSettings *settings = code == SQLITE_OK ? copied_settings(sql) : NULL;
     enum status status = STATUS_OK;
     if (code != SQLITE_OK) {
         status = error_set(error, STATUS_IO, "%s: %s", path, sqlite3_errstr(code));
-    } else if (!has_archive(sql)) {
+    } else if (settings == NULL || settings->archive == NULL) {
         status = error_set(error, STATUS_INVALID,
                            "restore-from-archive: the cluster had no archive when this backup was "
                            "taken. Use a state from weir-archivist fetch-state");
-    } else if (sqlite3_exec(sql, text, NULL, NULL, NULL) != SQLITE_OK) {
+    } else if (sqlite3_exec(sql, text, NULL, NULL, NULL) != SQLITE_OK ||
+               (cut_ms != 0 && !store_cut(sql, *settings, cut_ms))) {
         status = error_set(error, STATUS_IO, "%s: %s", path, sqlite3_errmsg(sql));
     }
+    weir__cluster_settings__free_unpacked(settings, NULL);
     (void)sqlite3_close(sql);
     return status;
 }

@@ -28,8 +28,9 @@ NODISCARD enum status db_copy(const char *path, const char *target, uint64_t *ou
 #define DB_RENEW_ENTRIES (UINT64_C(1) << 40)
 NODISCARD enum status db_renew(const char *path, uint64_t *out_index, struct error *error);
 /* After db_renew(): the brokers are lost too, and the first entry begins a restore from the archive.
- * INVALID: that cluster had no archive. IO. */
-NODISCARD enum status db_renew_from_archive(const char *path, struct error *error);
+ * Unless `cut_ms` is 0, Weir's own logs are restored only up to that time. INVALID: that cluster had
+ * no archive. IO. */
+NODISCARD enum status db_renew_from_archive(const char *path, uint64_t cut_ms, struct error *error);
 
 /* Replaces everything by the copy in `source` in one transaction: after a crash the old state or
  * the new one is there. Pending changes are forgotten: who has an image of the rows loads it again.

@@ -507,7 +507,7 @@ void rig_restore_from_archive(struct rig *rig)
     stop(rig);
     assert_int_equal(db_copy(state, copy, &rig->restored.index, NULL), STATUS_OK);
     assert_int_equal(db_renew(copy, &rig->restored.index, NULL), STATUS_OK);
-    assert_int_equal(db_renew_from_archive(copy, NULL), STATUS_OK);
+    assert_int_equal(db_renew_from_archive(copy, 0, NULL), STATUS_OK);
     assert_int_equal(system(command), 0);
     raft_node_restored_path(rig->dir, rig->restored.index, path);
     assert_int_equal(rename(copy, path), 0);

@@ -22,7 +22,7 @@ static void restore(bool from_archive)
     (void)snprintf(copy, sizeof(copy), "%s.backup", rows.path);
     assert_int_equal(db_copy(rows.path, copy, &index, NULL), STATUS_OK);
     assert_int_equal(db_renew(copy, &index, NULL), STATUS_OK);
-    assert_int_equal(from_archive ? db_renew_from_archive(copy, NULL) : STATUS_OK, STATUS_OK);
+    assert_int_equal(from_archive ? db_renew_from_archive(copy, 0, NULL) : STATUS_OK, STATUS_OK);
     assert_int_equal(db_restore(rows.db, copy, NULL), STATUS_OK);
     (void)unlink(copy);
     rows.next_index = index + 1;

@@ -1,0 +1,42 @@
+/* Cuts (lib/archive/cut.h). Each is an empty object whose name has its time, and the least index of
+ * a state that belongs to it. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "apps/archivist/core/internal.h"
+
+enum status archive_cut_write(struct archive_job *job, uint64_t time_ms, uint64_t index,
+                              bool is_ahead)
+{
+    char rest[64];
+    (void)snprintf(rest, sizeof(rest), "%013" PRIu64 "-%" PRIu64 "%s", time_ms, index,
+                   is_ahead ? ARCHIVE_STATE_AHEAD : "");
+    return archive_put(job, archive_line_prefix(job->view.line, "cuts", rest).text,
+                       bytes_of_string(""));
+}
+
+/* A cut from before the state would lose what that state's checkpoints have passed. */
+bool archive_cut_is_better(const char *name, const char *than, const char *state)
+{
+    uint64_t time_ms = archive_name_time(name);
+    return time_ms > archive_name_time(than) &&
+           (time_ms >= archive_name_time(state) || ARCHIVE_MUTANT(CUT_BEFORE_STATE)) &&
+           (archive_name_index(name) <= archive_name_index(state) ||
+            ARCHIVE_MUTANT(CUT_WITHOUT_STATE));
+}
+
+/* A line that the cluster does not know may continue the one that it was restored from (A22). */
+uint64_t cut_of_line(const struct archive_job *job, uint64_t line)
+{
+    const struct archive_view *view = &job->view;
+    if (!view->is_own_log || job->row.state != ARCHIVE_RESTORING || view->old_line_count == 0) {
+        return UINT64_MAX;
+    }
+    line = job_knows_line(job, line) ? line : view->old_lines[0];
+    for (size_t i = 0; i < ARCHIVE_CUTS_MAX && view->restored_cuts[i].line != 0; i++) {
+        if (view->restored_cuts[i].line == line) {
+            return view->restored_cuts[i].time_ms;
+        }
+    }
+    return UINT64_MAX;
+}

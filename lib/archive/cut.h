@@ -1,0 +1,16 @@
+/* A cut is a moment that the store has completely: all logs are uploaded up to it, and a stored state
+ * has every earlier change of streams, queues, topics, keys and permissions. A restore takes Weir's
+ * own logs only up to a cut (docs/internals/archive.md). Times are cluster time. */
+#pragma once
+
+#include <stdint.h>
+
+enum {
+    ARCHIVE_CUTS_MAX = 4,     /* a cluster remembers those of so many restores */
+    ARCHIVE_STUCK_MS = 10000, /* a shard holds cuts back for at most so long */
+};
+
+/* What a line has of Weir's own logs after this time was given up by a restore. */
+struct archive_cut {
+    uint64_t line, time_ms;
+};
