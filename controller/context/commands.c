@@ -174,7 +174,7 @@ bool command_is_held_back(struct controller *c, uint32_t version, char out[GATE_
 {
     const struct gate_member *holder = gate_holder(&c->engine->gate, version);
     if (holder != NULL) {
-        gate_text(holder, out);
+        gate_text(&c->engine->gate, version, out);
         if (holder->id != c->engine->gate_reported) {
             trace(TRACE_INFO, "upgrade", "what is new since then waits: %s", out);
         }

@@ -153,10 +153,10 @@ void command_sign(struct controller *c, Weir__Command *command);
 /* Something that no command of its own says, for the events. */
 void command_note(struct controller *c, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-/* Why commands of this version have to wait for a member of an older one; false: they need not.
- * Logged once. */
+/* Why commands of this version have to wait, for an older member or for the end of a hold; false:
+ * they need not. Logged once. */
 bool command_is_held_back(struct controller *c, uint32_t version, char out[GATE_TEXT_BYTES]);
-/* Whether all members are known to apply commands of this version. Logs nothing. */
+/* Whether commands of this version may be proposed: see gate_holder(). Logs nothing. */
 bool command_version_is_known(const struct controller *c, uint32_t version);
 /* The replicated state says that all members have reached this version. */
 void command_version_reach(struct controller *c, uint32_t version);

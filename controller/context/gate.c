@@ -6,6 +6,9 @@
 #include "base/check.h"
 #include "base/formats.h"
 
+/* A cluster that has recorded no version yet is new, and has no release to go back to. */
+enum { FIRST_RECORDED_VERSION = 4 };
+
 void gate_init(struct gate *gate, uint32_t self)
 {
     *gate = (struct gate){.self = self, .reached = OLDEST_COMMAND};
@@ -40,26 +43,53 @@ void gate_heard(struct gate *gate, uint32_t id, uint32_t version)
     }
 }
 
+void gate_note_hold(struct gate *gate, uint32_t id, bool holds)
+{
+    struct gate_member *member = member_find(gate, id);
+    if (member != NULL) {
+        member->holds = holds;
+    }
+}
+
 void gate_reach(struct gate *gate, uint32_t version)
 {
     gate->reached = version > gate->reached ? version : gate->reached;
 }
 
+bool gate_is_older(const struct gate *gate, const struct gate_member *member, uint32_t version)
+{
+    uint32_t known = member->version == 0 ? gate->reached : member->version;
+    return version > OLDEST_COMMAND && member->id != gate->self && known < version;
+}
+
 const struct gate_member *gate_holder(const struct gate *gate, uint32_t version)
 {
-    for (uint32_t i = 0; version > OLDEST_COMMAND && i < gate->count; i++) {
-        const struct gate_member *member = &gate->member[i];
-        uint32_t known = member->version == 0 ? gate->reached : member->version;
-        if (member->id != gate->self && known < version) {
-            return member;
+    for (uint32_t i = 0; i < gate->count; i++) {
+        if (gate_is_older(gate, &gate->member[i], version)) {
+            return &gate->member[i];
+        }
+    }
+    if (version <= gate->reached || gate->reached < FIRST_RECORDED_VERSION) {
+        return NULL;
+    }
+    for (uint32_t i = 0; i < gate->count; i++) {
+        if (gate->member[i].holds) {
+            return &gate->member[i];
         }
     }
     return NULL;
 }
 
-void gate_text(const struct gate_member *holder, char out[GATE_TEXT_BYTES])
+void gate_text(const struct gate *gate, uint32_t version, char out[GATE_TEXT_BYTES])
 {
-    if (holder->version == 0) {
+    const struct gate_member *holder = gate_holder(gate, version);
+    CHECK(holder != NULL);
+    if (!gate_is_older(gate, holder, version)) {
+        (void)snprintf(out, GATE_TEXT_BYTES,
+                       "this waits for 'weirctl upgrade finish': controller-%u has hold-upgrade, "
+                       "which keeps the earlier release's formats",
+                       holder->id);
+    } else if (holder->version == 0) {
         (void)snprintf(
             out, GATE_TEXT_BYTES,
             "controller-%u has not connected yet and may run an older version: start it, or "

@@ -5,9 +5,15 @@
  * a dead member goes on. One that has said nothing since this process started knows what the
  * replicated state says that all have reached.
  *
+ * A member with the setting hold-upgrade holds back whatever is newer than the version that the
+ * cluster has reached, exactly as an older member would. Suppose that a cluster at version 7 is
+ * upgraded to a release with version 8: it goes on writing version 7, so that it can go back. The
+ * command VERSION_REACHED is not held back, and ends the hold until the next upgrade.
+ *
  * Pure: no clock, no I/O. One thread. */
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "controller/raft/raft.h"
@@ -17,6 +23,7 @@ enum { GATE_TEXT_BYTES = 160 };
 struct gate_member {
     uint32_t id;
     uint32_t version; /* of commands that it applies; 0: it has not told */
+    bool holds;       /* it has the setting hold-upgrade */
 };
 
 struct gate {
@@ -34,12 +41,19 @@ void gate_follow(struct gate *gate, const uint32_t *ids, uint32_t count);
 /* Controller `id` applies commands up to `version`. Of one that is no member nothing is kept. */
 void gate_heard(struct gate *gate, uint32_t id, uint32_t version);
 
+/* Whether controller `id`, which may be ourselves, has the setting hold-upgrade. */
+void gate_note_hold(struct gate *gate, uint32_t id, bool holds);
+
 /* The replicated state says that all members have applied commands of `version`. Never lowers it. */
 void gate_reach(struct gate *gate, uint32_t version);
 
-/* The first member that is not known to apply commands of `version`; NULL: all are, or none needs
- * to be asked. We ourselves apply all that we propose. */
+/* Whether the member is not known to apply commands of `version`. We ourselves apply all that we
+ * propose. */
+bool gate_is_older(const struct gate *gate, const struct gate_member *member, uint32_t version);
+
+/* The first member that is older than `version`, or else the first that holds the upgrade to it.
+ * NULL: commands of `version` may be proposed. */
 const struct gate_member *gate_holder(const struct gate *gate, uint32_t version);
 
-/* Why it holds them back, and what to do. */
-void gate_text(const struct gate_member *holder, char out[GATE_TEXT_BYTES]);
+/* Why the holder of `version` holds it back, and what to do. */
+void gate_text(const struct gate *gate, uint32_t version, char out[GATE_TEXT_BYTES]);

@@ -50,6 +50,7 @@ struct controller_options {
     bool join;                          /* as in struct raft_node_options */
     struct raft_node_restored restored; /* ditto */
     uint64_t rejoin_index;              /* ditto */
+    bool holds_upgrade;                 /* see gate.h */
     uint32_t beat_every_ms, broker_timeout_ms, session_grace_ms;
     uint32_t lease_term_ms, lease_hand_over_ms, lease_moves;     /* 0: of lease.h */
     uint32_t election_ms, heartbeat_ms;                          /* 0: of raft.h */

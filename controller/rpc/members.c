@@ -415,12 +415,16 @@ void members_gate_init(struct controller *c)
     }
     gate_init(&c->engine->gate, c->options.id);
     gate_follow(&c->engine->gate, ids, c->options.server_count);
+    gate_note_hold(&c->engine->gate, c->options.id, c->options.holds_upgrade);
 }
 
 void members_heard(struct controller *c, const struct session *session)
 {
     if (session_peer(session)->role == RPC_ROLE_CONTROLLER && trust_allows(c, session)) {
-        gate_heard(&c->engine->gate, session_peer(session)->id, session_commands(session));
+        const Weir__Standing *standing = session_standing(session);
+        uint32_t id = session_peer(session)->id;
+        gate_heard(&c->engine->gate, id, session_commands(session));
+        gate_note_hold(&c->engine->gate, id, standing != NULL && standing->holds_upgrade);
     }
 }
 
@@ -431,6 +435,7 @@ static void follow(struct controller *c, const struct raft_node_status *raft)
         ids[i] = raft->servers[i].server.id;
     }
     gate_follow(&c->engine->gate, ids, raft->server_count);
+    gate_note_hold(&c->engine->gate, c->options.id, c->options.holds_upgrade);
     LIST_FOR_EACH (node, &c->clients) { /* who joins was here before; the newest comes last */
         members_heard(c, CONTAINER_OF(node, struct client, node)->session);
     }

@@ -42,6 +42,7 @@ void trust_open(struct controller *c)
     raft_node_status(c->engine->raft, &raft);
     weir__standing__init(&trust->standing);
     trust->standing.origin = &trust->origin;
+    trust->standing.holds_upgrade = c->options.holds_upgrade;
     trust->standing.log_at_start = raft.last;
     trust->standing.boots = trust->boots;
     trust->standing.processes = trust->processes;

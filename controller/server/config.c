@@ -23,6 +23,8 @@ static const struct config_key keys[] = {
     KEY("controllers", CONFIG_STRING, controllers, NULL,
         "advertised addresses of all controllers, including this one: "
         "1=host:port,2=host:port,3=..."),
+    KEY("hold-upgrade", CONFIG_BOOL, holds_upgrade, "false",
+        "after an upgrade, keep writing the earlier release's formats until weirctl upgrade finish"),
     KEY("join", CONFIG_BOOL, join, "false",
         "with an empty data directory, wait for weirctl controller add instead of creating a "
         "new cluster"),

@@ -207,6 +207,7 @@ static enum status open_controller(struct server *server, struct error *error)
         .servers = server->list,
         .server_count = server->list_count,
         .join = config->join || server->rejoin_index != 0,
+        .holds_upgrade = config->holds_upgrade,
         .rejoin_index = server->rejoin_index,
         .restored = server->restored,
         .beat_every_ms = (uint32_t)config->beat_every_ms,

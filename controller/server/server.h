@@ -18,7 +18,7 @@ struct server_config {
     uint16_t listen_port;
     char *ca_file, *cert_file, *key_file;
     char *restore_file;
-    bool restore_from_archive, join;
+    bool restore_from_archive, join, holds_upgrade;
     uint64_t certificate_check_ms;
     char *cluster_key_file, *account_id, *region;
     uint32_t connections_max;

@@ -326,7 +326,7 @@ def methods():
     for method, (check, rule) in USER_METHODS.items():
         if method == "SPACE":
             yield frames(method, rule, since="2ec14c71")
-        elif method in ("RISKS", "FLOW_ACKNOWLEDGE", "TEAMS", "TEAM_CONTROL"):
+        elif method in ("RISKS", "FLOW_ACKNOWLEDGE", "TEAMS", "TEAM_CONTROL", "UPGRADE_STATUS", "UPGRADE_FINISH"):
             yield frames(method, rule, is_released=False)
         elif method == "LOCATE":
             yield frames(method, f"{rule} stream", {1: lambda scene: scene.stream.shard}, is_released=False)

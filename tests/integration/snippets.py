@@ -110,6 +110,7 @@ TYPED = [
     Typed("docs/operating/restore.md", "weir-archivist fetch-state --folder /tmp", ready=UPLOADED),
     Typed("docs/operating/restore.md", "weirctl archive restore status\nweir get", ready="weirctl archive restore status | grep 'all are restored'"),
     Typed("docs/operating/upgrades.md", "weirctl upgrade check", ready="weirctl upgrade check"),
+    Typed("docs/operating/upgrades.md", "weirctl upgrade finish"),
 
     Typed("docs/reference/policies.md", '{"account"', "orders +allow", run="weirctl iam test typed"),
     Typed("docs/reference/sql-kinesis.md", "CREATE INPUT", run="weir sql check typed"),

@@ -6,6 +6,7 @@
 
 #include "apps/cli/cluster/processes.h"
 #include "apps/cli/cluster/upgrade.h"
+#include "apps/cli/cluster/way_back.h"
 #include "apps/status/risks.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
@@ -22,6 +23,7 @@ struct verdict {
     unsigned reasons, warnings;
     char *warning[WARNINGS_MAX];
     char next[WEIR_NODE_NAME_BYTES]; /* "": all run the same */
+    struct way_back way_back;
 };
 
 static void against(struct verdict *v, const char *format, ...)
@@ -451,6 +453,7 @@ static enum weir_status judge_all(struct program *program, struct verdict *v,
     judge_processes(v, p);
     warn_of_filesystems(v, p);
     enum weir_status status = judge_releases(v, p, error);
+    status = status == WEIR_OK ? way_back_get(program, &v->way_back, error) : status;
     status = status == WEIR_OK ? judge_copies(program, v, error) : status;
     status = status == WEIR_OK ? judge_workers(program, v, error) : status;
     return status == WEIR_OK ? judge_shards(program, v, error) : status;
@@ -467,6 +470,7 @@ static int print_json(struct program *program, struct verdict *v)
     if (v->next[0] != '\0') {
         json_string(&v->json, "next", v->next);
     }
+    way_back_write(&v->way_back, &v->json);
     json_bool(&v->json, "safe", v->reasons == 0);
     json_object_end(&v->json);
     return program_print_json(program, &v->json);
@@ -474,6 +478,7 @@ static int print_json(struct program *program, struct verdict *v)
 
 static void print_verdict(const struct verdict *v)
 {
+    way_back_print(&v->way_back);
     for (unsigned i = 0; i < v->warnings; i++) {
         (void)printf("careful: %s\n", v->warning[i]);
     }

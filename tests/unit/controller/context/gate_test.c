@@ -35,7 +35,7 @@ TEST_IN(set_up, NULL, who_has_not_been_heard_of_holds_back)
     assert_int_equal(holder(3), 1);
     gate_heard(&gate, 1, 3);
     assert_int_equal(holder(3), 3);
-    gate_text(gate_holder(&gate, 3), text);
+    gate_text(&gate, 3, text);
     assert_string_equal(text, "controller-3 has not connected yet and may run an older version: "
                               "start it, or remove it");
     gate_heard(&gate, 3, 3);
@@ -58,7 +58,7 @@ TEST_IN(set_up, NULL, an_older_one_holds_back_until_it_is_upgraded)
     gate_heard(&gate, 1, 3);
     gate_heard(&gate, 3, 2);
     assert_int_equal(holder(3), 3);
-    gate_text(gate_holder(&gate, 3), text);
+    gate_text(&gate, 3, text);
     assert_string_equal(text, "controller-3 runs an older version, which does not know this "
                               "change: upgrade it first");
     gate_heard(&gate, 3, 3);
@@ -103,5 +103,34 @@ TEST_IN(set_up, NULL, a_single_controller_waits_for_nobody)
 {
     static const uint32_t alone[] = {2};
     gate_follow(&gate, alone, 1);
+    assert_int_equal(holder(8), 0);
+}
+
+TEST_IN(set_up, NULL, one_member_holds_an_upgrade_until_its_version_is_reached)
+{
+    char text[GATE_TEXT_BYTES];
+    gate_reach(&gate, 7);
+    gate_heard(&gate, 1, 8);
+    gate_heard(&gate, 3, 7);
+    gate_note_hold(&gate, 1, true);
+    assert_int_equal(holder(8), 3);
+    gate_heard(&gate, 3, 8);
+    assert_int_equal(holder(7), 0);
+    assert_int_equal(holder(8), 1);
+    gate_text(&gate, 8, text);
+    assert_non_null(strstr(text, "'weirctl upgrade finish': controller-1 has hold-upgrade"));
+    gate_note_hold(&gate, 1, false);
+    assert_int_equal(holder(8), 0);
+    gate_note_hold(&gate, 2, true);
+    assert_int_equal(holder(8), 2);
+    gate_reach(&gate, 8);
+    assert_int_equal(holder(8), 0);
+}
+
+TEST_IN(set_up, NULL, a_new_cluster_is_not_held)
+{
+    gate_heard(&gate, 1, 8);
+    gate_heard(&gate, 3, 8);
+    gate_note_hold(&gate, 2, true);
     assert_int_equal(holder(8), 0);
 }

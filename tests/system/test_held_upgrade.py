@@ -1,0 +1,94 @@
+"""An upgrade from the last release that is held at that release's formats, taken back, and then finished."""
+import json
+import os
+
+import pytest
+
+from harness import Administrator, Cluster, wait_for
+from old_programs import programs_of, releases
+
+HOLD = "hold-upgrade = true\n"
+
+
+class Upgrade:
+    """A cluster that gets a record and a message after every step."""
+
+    def __init__(self, cluster, new):
+        self.cluster, self.new, self.written = cluster, new, []
+        cluster.create("orders", 2)
+        self.sqs = Administrator(cluster).sqs
+        self.queue = self.sqs.create_queue(QueueName="jobs")["QueueUrl"]
+
+    def ctl(self, *words, check=True):
+        return self.cluster.run(os.path.join(self.new, "weirctl"), *words, check=check)
+
+    def way_back(self):
+        return json.loads(self.ctl("upgrade", "check", "--json", check=False).stdout)["way_back"]
+
+    def replace(self, name, programs, holds=False):
+        path = os.path.join(self.cluster.dir, name, "config")
+        with open(path, encoding="utf-8") as file:
+            lines = [line for line in file if line != HOLD]
+        with open(path, "w", encoding="utf-8") as file:
+            file.writelines(lines + [HOLD] * holds)
+        self.cluster.local("restart", name, "--bin", programs)
+        self.written.append(f"{len(self.written)} {name}")
+        self.cluster.run("weir", "put", "orders", stdin=self.written[-1] + "\n")
+        self.sqs.send_message(QueueUrl=self.queue, MessageBody=self.written[-1])
+
+    def expect_everything(self):
+        assert sorted(self.cluster.run("weir", "get", "orders", "--from", "oldest", "--quiet").stdout.splitlines()) == sorted(self.written)
+        bodies = set()
+
+        def has_all():
+            reply = self.sqs.receive_message(QueueUrl=self.queue, MaxNumberOfMessages=10, VisibilityTimeout=600)
+            bodies.update(message["Body"] for message in reply.get("Messages", []))
+            return bodies == set(self.written)
+        wait_for("the queue has every message", 60, has_all)
+
+
+def test_a_held_cluster_goes_back_and_is_then_finished(bin_dir):
+    old = programs_of(releases()[-1])
+    with Cluster(old, deliveries=1, analysts=1, archivists=1) as cluster:
+        upgrade = Upgrade(cluster, bin_dir)
+        controllers, brokers = cluster.names()[:cluster.controllers], cluster.names()[cluster.controllers:]
+        workers = [name for kind in ("delivery", "analyst", "archivist") for name in cluster.workers(kind)]
+        assert upgrade.way_back() == {"possible": True, "ended_by": "last_controller"}
+
+        for name in brokers + controllers + workers:
+            upgrade.replace(name, bin_dir, holds=name == "controller-2")
+        for name in controllers:  # the hold outlasts each controller's turn away
+            upgrade.replace(name, bin_dir, holds=name == "controller-2")
+        wait_for("the hold is shown", 30, lambda: upgrade.way_back().get("ended_by") == "finish")
+        assert "until 'weirctl upgrade finish', because controller-2 has hold-upgrade" in upgrade.ctl("upgrade", "check", check=False).stdout
+
+        for name in workers + controllers + brokers:
+            upgrade.replace(name, old)
+        wait_for("the earlier release is healthy", 90, lambda: cluster.run("weirctl", "upgrade", "check", check=False).returncode == 0)
+
+        for name in brokers[1:] + controllers + workers:
+            upgrade.replace(name, bin_dir, holds=name in controllers)
+        refused = upgrade.ctl("upgrade", "finish", check=False)
+        assert refused.returncode != 0 and "broker-1 runs an older version" in refused.stderr
+        assert upgrade.way_back()["possible"]
+        upgrade.replace("broker-1", bin_dir)
+        assert "the upgrade is finished" in upgrade.ctl("upgrade", "finish").stdout
+        assert not json.loads(upgrade.ctl("upgrade", "finish", "--json").stdout)["way_back"]["possible"]
+        upgrade.expect_everything()
+
+
+def test_without_a_hold_the_last_controller_ends_the_way_back(bin_dir):
+    with Cluster(programs_of(releases()[-1]), deliveries=0, analysts=0, archivists=0) as cluster:
+        upgrade = Upgrade(cluster, bin_dir)
+        for name in "controller-1", "controller-2":
+            upgrade.replace(name, bin_dir)
+        assert upgrade.way_back()["ended_by"] == "last_controller"
+        assert upgrade.ctl("upgrade", "finish", check=False).returncode != 0
+        upgrade.replace("controller-3", bin_dir)
+        wait_for("the way back is closed", 30, lambda: not upgrade.way_back()["possible"])
+
+
+@pytest.mark.cluster(controllers=1, controller_settings=["hold-upgrade=true"])
+def test_a_new_cluster_is_not_held(own_cluster):
+    wait_for("it writes today's formats", 30,
+             lambda: "going back: not possible" in own_cluster.run("weirctl", "upgrade", "check", check=False).stdout)
