@@ -100,6 +100,7 @@ services:
       WEIR_METRICS_LISTEN: 0.0.0.0:9301
       WEIR_REGION: ${WEIR_REGION:-us-east-1}
       WEIR_ACCOUNT_ID: ${WEIR_ACCOUNT_ID:-000000000000}
+      WEIR_HOLD_UPGRADE: ${WEIR_HOLD_UPGRADE:-false}
     ports: ["${WEIR_BIND:-127.0.0.1}:7301:7301"]
     networks: {weir: {ipv4_address: 172.30.73.11}}
     volumes: ["controller-1:/var/lib/weir", "controller-certificates:/etc/weir/certs:ro"]
@@ -114,6 +115,7 @@ services:
       WEIR_METRICS_LISTEN: 0.0.0.0:9301
       WEIR_REGION: ${WEIR_REGION:-us-east-1}
       WEIR_ACCOUNT_ID: ${WEIR_ACCOUNT_ID:-000000000000}
+      WEIR_HOLD_UPGRADE: ${WEIR_HOLD_UPGRADE:-false}
     ports: ["${WEIR_BIND:-127.0.0.1}:7302:7302"]
     networks: {weir: {ipv4_address: 172.30.73.12}}
     volumes: ["controller-2:/var/lib/weir", "controller-certificates:/etc/weir/certs:ro"]
@@ -128,6 +130,7 @@ services:
       WEIR_METRICS_LISTEN: 0.0.0.0:9301
       WEIR_REGION: ${WEIR_REGION:-us-east-1}
       WEIR_ACCOUNT_ID: ${WEIR_ACCOUNT_ID:-000000000000}
+      WEIR_HOLD_UPGRADE: ${WEIR_HOLD_UPGRADE:-false}
     ports: ["${WEIR_BIND:-127.0.0.1}:7303:7303"]
     networks: {weir: {ipv4_address: 172.30.73.13}}
     volumes: ["controller-3:/var/lib/weir", "controller-certificates:/etc/weir/certs:ro"]

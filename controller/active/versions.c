@@ -85,7 +85,8 @@ static bool refuses_for_older_server(struct controller *c, struct session_call *
     for (uint32_t i = 0; i < gate->count; i++) {
         if (gate->member[i].version > FORMAT_COMMAND) {
             session_reply_error(call, STATUS_UNSUPPORTED, NULL,
-                                "controller-%u runs an older version: upgrade it first", gate->self);
+                                "controller-%u runs an older version: upgrade it first",
+                                gate->self);
             return true;
         }
     }

@@ -1,13 +1,12 @@
 """An upgrade from the last release that is held at that release's formats, taken back, and then finished."""
 import json
 import os
+from unittest import mock
 
 import pytest
 
 from harness import Administrator, Cluster, wait_for
 from old_programs import programs_of, releases
-
-HOLD = "hold-upgrade = true\n"
 
 
 class Upgrade:
@@ -26,12 +25,8 @@ class Upgrade:
         return json.loads(self.ctl("upgrade", "check", "--json", check=False).stdout)["way_back"]
 
     def replace(self, name, programs, holds=False):
-        path = os.path.join(self.cluster.dir, name, "config")
-        with open(path, encoding="utf-8") as file:
-            lines = [line for line in file if line != HOLD]
-        with open(path, "w", encoding="utf-8") as file:
-            file.writelines(lines + [HOLD] * holds)
-        self.cluster.local("restart", name, "--bin", programs)
+        with mock.patch.dict(os.environ, WEIR_HOLD_UPGRADE=str(holds).lower()):
+            self.cluster.local("restart", name, "--bin", programs)
         self.written.append(f"{len(self.written)} {name}")
         self.cluster.run("weir", "put", "orders", stdin=self.written[-1] + "\n")
         self.sqs.send_message(QueueUrl=self.queue, MessageBody=self.written[-1])
