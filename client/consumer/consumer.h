@@ -30,6 +30,9 @@ enum {
     STOP_MS = 30000,
     THREADS_DEFAULT = 4,
     THREADS_MAX = 4096,
+    FAILURES_IN_SYNC = 32,
+    PROGRAM_ERROR_BYTES = 160,
+    DESTINATION_NAME_BYTES = 256,
 };
 
 /* What one get of a reader brought. */
@@ -51,6 +54,20 @@ struct consumer_trouble {
     struct weir_error error; /* ... unless this is OK */
 };
 
+/* Where records go that fail again and again. */
+struct dead_letters {
+    enum { DEAD_LETTERS_NOWHERE, DEAD_LETTERS_TO_QUEUE, DEAD_LETTERS_TO_STREAM } to;
+    char name[DESTINATION_NAME_BYTES];
+    uint32_t attempts;
+};
+
+/* A LeaseFailure with what it points to. */
+struct failure_message {
+    Weir__LeaseFailure message;
+    Weir__LeasePosition first, end;
+    char error[PROGRAM_ERROR_BYTES];
+};
+
 struct weir_lease {
     struct core_lease core;
     struct weir_consumer *consumer;
@@ -68,14 +85,18 @@ struct weir_lease {
     bool tip_is_upper_bound;
     uint64_t newest_ms; /* arrival of the last record read */
     struct consumer_trouble trouble, job_trouble, failure;
-    enum core_job failed_kind; /* of `failure` */
-    struct list checkpoint;    /* on consumer.checkpoints */
+    enum core_job failed_kind;              /* of `failure` */
+    char failed_error[PROGRAM_ERROR_BYTES]; /* job_error of the last callback that failed */
+    struct list checkpoint;                 /* on consumer.checkpoints */
     struct lease_memo sent_memo;
 
     /* The callback under way; the processing thread's from consumer_run() to `processed`. */
     struct list job; /* on consumer.jobs */
     enum core_job kind;
     bool hand_over, good, is_declined;
+    int64_t earlier_attempts;            /* core_earlier_attempts() */
+    bool is_dead_letter;                 /* it has failed, and its record was sent away */
+    char job_error[PROGRAM_ERROR_BYTES]; /* weir_lease_set_error() */
     uint64_t queued_ms, took_ms;
     uint64_t delivery_bytes; /* keys and data */
     struct mark job_end;     /* behind its records */
@@ -143,6 +164,8 @@ struct weir_consumer {
     uint64_t *lists; /* of sync_body */
     Weir__LeaseStream *sync_streams, **sync_stream_list;
     Weir__LeasePosition initial;
+    struct failure_message failures[FAILURES_IN_SYNC];
+    Weir__LeaseFailure *failure_list[FAILURES_IN_SYNC];
     struct cluster_call checkpointing;
     Weir__LeaseCheckpoint checkpoint_body;
     Weir__LeaseCheckpointItem *items, **item_list;
@@ -167,6 +190,8 @@ struct weir_consumer {
     struct net_mail resume_mail;
     struct weir_error why; /* once stopped */
     struct weir_consumer_counters counters;
+    struct dead_letters dead_letters; /* these two under the lock */
+    uint64_t dead_letter_count;
     _Atomic uint64_t misrouted; /* consumer_take_misrouted() */
     void (*execute)(void (*run)(void *job), void *job, void *context);
     void *execute_context;
@@ -190,6 +215,10 @@ void lease_note_result(struct weir_lease *lease);
  * they were checkpointed or sought past, or have expired. */
 void lease_note_tip(struct weir_lease *lease);
 void lease_end_failure(struct weir_lease *lease);
+
+/* dead_letters.c. On the processing thread, after a callback has failed. Sends the job's record away
+ * if that was its last attempt, and blocks meanwhile. True: the destination has stored it. */
+bool lease_send_dead_letter(struct weir_lease *lease);
 
 /* sync.c */
 NODISCARD enum status consumer_sync_init(struct weir_consumer *consumer);

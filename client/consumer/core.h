@@ -9,7 +9,8 @@
  *     RUNNING, DRAINING --- taken, or fenced ---------------------------> LOST --------> gone
  *
  * `opened` is checkpointed at LATEST or at a time, so that the lease begins there for good. After a
- * failure a RUNNING lease begins again from its checkpoint.
+ * failure a RUNNING lease begins again from its checkpoint, and narrows the failed batch down to its
+ * bad record (struct suspects).
  *
  * For one lease at most one callback is under way. Whatever comes in: call the function for it,
  * then core_next() until it has no more effects, then set a timer for core_next_ms().
@@ -70,6 +71,16 @@ struct core_batch {
     uint64_t fetched_ms;
     uint64_t bytes; /* of memory */
     const struct weir_read_record *records;
+};
+
+/* The records among which one made a callback fail. Each job gets half of them, and no other record.
+ * Suppose that the batch of offsets 0 to 7 fails because of record 5: the next jobs are 0-3, then 4-5,
+ * which fails, then 4, and then 5 alone, again and again. So the checkpoint stands right before the bad
+ * record. After an outage, the first success of a single record ends the search. */
+struct suspects {
+    struct mark first, end;
+    uint32_t count;    /* 0: there are none */
+    uint32_t attempts; /* failures in a row of one record alone */
 };
 
 /* What a pending checkpoint says beside its place. */
@@ -163,6 +174,9 @@ struct core_lease {
     bool named;            /* RELEASED, and the last sync said so */
     uint32_t failures;     /* of callbacks, since one got past ... */
     struct mark failed_at; /* ... this */
+    uint32_t pauses;       /* of these failures, those that narrowed nothing down */
+    struct suspects suspects;
+    struct mark job_first; /* of a JOB_RECORDS */
     uint32_t open_failures;
     uint64_t checkpointed_ms;
     struct list batches, dropped; /* core_batch */
@@ -268,6 +282,8 @@ void core_assigned_pending(struct core_lease *lease, struct mark pending, struct
 /* Likewise, the fields of LeaseAssigned for a shard without a checkpoint. */
 void core_assigned_start(struct core_lease *lease, struct mark origin, uint32_t gaps,
                          uint64_t begins_ms);
+/* Likewise, what failed at an earlier owner. Ignored unless it is ahead of the checkpoint. */
+void core_assigned_suspects(struct core_lease *lease, struct suspects suspects);
 void core_lost(struct core *core, uint64_t counter);
 void core_hand_over(struct core *core, uint64_t counter, uint64_t within_ms, uint64_t now);
 /* The rest of the reply, last. */
@@ -316,6 +332,12 @@ bool core_reach(struct core *core, struct core_lease *lease, uint64_t tip, uint6
 void core_declined(struct core *core, struct core_lease *lease);
 /* How long the callback of a JOB_RECORDS took. Before core_processed(). */
 void core_timed(struct core_lease *lease, uint64_t took_ms);
+/* How often the job's record has failed alone before this job. Negative: the job under way is no
+ * JOB_RECORDS with exactly one record. */
+int64_t core_earlier_attempts(const struct core_lease *lease);
+/* The callback of a JOB_RECORDS has failed, and its one record is stored elsewhere: the lease begins
+ * again behind the record. In place of core_processed(), and only with options.automatic. */
+void core_passed(struct core *core, struct core_lease *lease, uint64_t now);
 /* The callback has returned; `good` false: begin again at the checkpoint, after a pause. */
 void core_processed(struct core *core, struct core_lease *lease, bool good, uint64_t now);
 

@@ -40,6 +40,18 @@ void core_measure(struct core_lease *lease, uint64_t now);
 /* How long after the last sync another one may follow that something asks for. */
 uint64_t core_sync_pause_ms(const struct core *core);
 
+/* core_suspects.c. How many of the batch's next records the next job gets: 1 to `most`. */
+uint32_t core_narrow(struct core_lease *lease, const struct core_batch *batch, uint32_t most);
+/* These three are about the JOB_RECORDS that has just ended. */
+bool core_job_has_suspects(const struct core_lease *lease);
+void core_suspect_job(struct core_lease *lease); /* it has failed */
+void core_acquit_job(struct core_lease *lease);  /* it has succeeded */
+
+static inline struct mark mark_before(const struct weir_read_record *record)
+{
+    return mark_at(record->position.offset, record->aggregated ? record->sub_sequence : 0);
+}
+
 static inline struct mark mark_end(void)
 {
     return (struct mark){.kind = MARK_END};

@@ -102,7 +102,7 @@ uint64_t core_gathers_until(const struct core *core, const struct core_lease *le
 {
     uint32_t gather_ms = core->gather_ms;
     if (gather_ms == 0 || list_empty(&lease->batches) || lease->over || lease->has_read_tip ||
-        lease->queued_records >= records_per_job(core, lease)) {
+        lease->suspects.count > 0 || lease->queued_records >= records_per_job(core, lease)) {
         return 0;
     }
     return batch_of(lease->batches.next)->fetched_ms + gather_ms;
@@ -112,7 +112,8 @@ uint64_t core_gathers_until(const struct core *core, const struct core_lease *le
 static void hand_over_records(struct core *core, struct core_lease *lease, struct core_effect *out)
 {
     struct core_batch *batch = batch_of(lease->batches.next);
-    uint32_t most = records_per_job(core, lease);
+    uint32_t most = core_narrow(lease, batch, records_per_job(core, lease));
+    lease->job_first = mark_before(&batch->records[batch->taken]);
     out->batch = batch;
     out->first = batch->taken;
     out->count = 0;
@@ -239,12 +240,21 @@ void core_timed(struct core_lease *lease, uint64_t took_ms)
     lease->records_limit = (uint32_t)min_u64(limit, UINT32_MAX);
 }
 
-static void restart_later(struct core_lease *lease, uint64_t now)
+/* The pause doubles only when there is nothing left to narrow down. */
+static void restart_later(struct core_lease *lease, enum core_job job, uint64_t now)
 {
+    bool was_narrowed = job == JOB_RECORDS && core_job_has_suspects(lease);
+    bool narrows = job == JOB_RECORDS && lease->undo.count > 1;
     lease->restart = true;
-    lease->failed_at = mark_max(lease->failed_at, lease->delivered);
+    lease->failed_at =
+        was_narrowed ? lease->delivered : mark_max(lease->failed_at, lease->delivered);
     lease->due_ms = now;
-    lease->opened_due_ms = now + backoff_ms(RETRY_MIN_MS, RETRY_MAX_MS, lease->failures++);
+    lease->failures++;
+    lease->opened_due_ms =
+        now + backoff_ms(RETRY_MIN_MS, RETRY_MAX_MS, narrows ? 0 : lease->pauses++);
+    if (job == JOB_RECORDS) {
+        core_suspect_job(lease);
+    }
 }
 
 void core_measure(struct core_lease *lease, uint64_t now)
@@ -270,8 +280,11 @@ static void records_processed(struct core *core, struct core_lease *lease, bool 
         }
     }
     core_measure(lease, now);
+    if (good) {
+        core_acquit_job(lease);
+    }
     if (good && mark_compare(lease->delivered, lease->failed_at) >= 0) {
-        lease->failures = 0;
+        lease->failures = lease->pauses = 0;
     }
     if ((good || MUTANT_IS(CONSUMER_MUTANT_CHECKPOINTS_FAILED)) && core->options.automatic &&
         lease->phase <= CORE_DRAINING) {
@@ -293,6 +306,16 @@ void core_processed(struct core *core, struct core_lease *lease, bool good, uint
         core_want(lease, mark_end(), now);
     }
     if (!good && lease->phase <= CORE_DRAINING && job <= JOB_ENDED) {
-        restart_later(lease, now); /* at the next owner, when it is handed over */
+        restart_later(lease, job, now); /* at the next owner, when it is handed over */
+    }
+}
+
+void core_passed(struct core *core, struct core_lease *lease, uint64_t now)
+{
+    CHECK(core->options.automatic && core_earlier_attempts(lease) >= 0);
+    core_processed(core, lease, true, now);
+    if (lease->phase <= CORE_DRAINING) { /* the program has seen a failure, and expects a new run */
+        lease->restart = true;
+        lease->due_ms = now;
     }
 }

@@ -290,7 +290,9 @@ void lease_deliver(struct weir_lease *lease, const struct core_effect *effect)
     lease->job_end = lease->core.delivered;
     lease->queued_ms = clock_steady_ms();
     lease->begun_ms = 0;
-    lease->is_declined = false;
+    lease->is_declined = lease->is_dead_letter = false;
+    lease->earlier_attempts = core_earlier_attempts(&lease->core);
+    lease->job_error[0] = '\0';
     lease->start = (struct weir_lease_start){.fresh = lease->core.start.kind != MARK_AT,
                                              .offset = lease->core.start.offset,
                                              .sub_sequence = lease->core.start.sub,
@@ -340,7 +342,11 @@ void lease_processed(struct weir_lease *lease)
     if (lease->sought.kind == MARK_AT && lease->good) {
         seek_as_asked(lease);
     }
-    core_processed(core, &lease->core, lease->good, clock_steady_ms());
+    if (lease->is_dead_letter) {
+        core_passed(core, &lease->core, clock_steady_ms());
+    } else {
+        core_processed(core, &lease->core, lease->good, clock_steady_ms());
+    }
     lease_note_lag(lease);
     lease_note_result(lease);
 }

@@ -112,6 +112,7 @@ static void run_job(void *data)
         (void)pthread_mutex_unlock(&consumer->lock);
     }
     if (!lease->good) {
+        lease->is_dead_letter = lease_send_dead_letter(lease);
         (void)pthread_mutex_lock(&consumer->lock);
         consumer->counters.failures++;
         lease->seen = (struct mark){.kind = MARK_OLDEST};

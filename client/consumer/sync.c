@@ -127,6 +127,14 @@ static void take_assigned(struct weir_consumer *consumer, const Weir__LeaseAssig
         core_assigned_pending(&lease->core, mark_of(row->pending),
                               bytes_of(row->note.data, row->note.len));
     }
+    if (row->failure != NULL) {
+        const Weir__LeaseFailure *failure = row->failure;
+        core_assigned_suspects(&lease->core, (struct suspects){.first = mark_of(failure->first),
+                                                               .end = mark_of(failure->end),
+                                                               .count = failure->records,
+                                                               .attempts = failure->attempts});
+        (void)snprintf(lease->failed_error, sizeof(lease->failed_error), "%s", failure->error);
+    }
     (void)pthread_mutex_lock(&consumer->lock);
     if (row->memo.len > 0 && row->memo.len < sizeof(lease->memo.text)) {
         memcpy(lease->memo.text, row->memo.data, row->memo.len);
@@ -190,6 +198,29 @@ static void on_sync(struct cluster_call *call, const struct cluster_reply *reply
     consumer_pump(consumer);
 }
 
+/* Also of a lease that is released, so that a worker which ends because of the failure reports it. */
+static void list_failure(struct weir_consumer *consumer, const struct weir_lease *lease)
+{
+    Weir__LeaseSync *body = &consumer->sync_body;
+    const struct suspects *suspects = &lease->core.suspects;
+    if (suspects->count == 0 || lease->core.phase > CORE_RELEASED ||
+        body->n_failures == FAILURES_IN_SYNC) {
+        return;
+    }
+    struct failure_message *out = &consumer->failures[body->n_failures];
+    weir__lease_failure__init(&out->message);
+    position_of(suspects->first, &out->first);
+    position_of(suspects->end, &out->end);
+    out->message.shard = lease->core.shard;
+    out->message.first = &out->first;
+    out->message.end = &out->end;
+    out->message.records = suspects->count;
+    out->message.attempts = suspects->attempts;
+    out->message.error = memcpy(out->error, lease->failed_error, sizeof(out->error));
+    body->failures = consumer->failure_list;
+    body->failures[body->n_failures++] = &out->message;
+}
+
 /* The lists of what is held and released. */
 NODISCARD static enum status fill_lists(struct weir_consumer *consumer, uint64_t now)
 {
@@ -218,6 +249,7 @@ NODISCARD static enum status fill_lists(struct weir_consumer *consumer, uint64_t
         } else if (lease->phase == CORE_RELEASED) {
             body->released[body->n_released++] = lease->counter;
         }
+        list_failure(consumer, CONTAINER_OF(lease, struct weir_lease, core));
     }
     return STATUS_OK;
 }

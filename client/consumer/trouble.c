@@ -1,8 +1,10 @@
 /* What a consumer retries: each error is reported once, and can be looked up while it lasts. */
+#include <stdio.h>
 #include <string.h>
 
 #include "base/clock.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "client/consumer/consumer.h"
 
 enum {
@@ -133,15 +135,36 @@ void lease_list_progress(struct weir_lease *lease, uint64_t now, Weir__LeaseSync
     }
 }
 
+void weir_lease_set_error(struct weir_lease *lease, const char *text)
+{
+    struct bytes line = bytes_of_string(text != NULL ? text : "");
+    line.size = utf8_valid(line);
+    line = utf8_cut(line, sizeof(lease->job_error) - 1);
+    for (size_t i = 0; i < line.size; i++) {
+        lease->job_error[i] = (char)(line.data[i] < ' ' ? ' ' : line.data[i]);
+    }
+    lease->job_error[line.size] = '\0';
+}
+
 void lease_note_result(struct weir_lease *lease)
 {
+    if (lease->is_dead_letter) {
+        lease_end_failure(lease);
+        return;
+    }
+    if (!lease->good && lease->kind == JOB_RECORDS) {
+        memcpy(lease->failed_error, lease->job_error, sizeof(lease->failed_error));
+    }
     if (lease->core.phase != CORE_RUNNING || lease->consumer->core.is_stop_asked) {
         return; /* failing is the way to leave a long callback */
     }
     if (!lease->good) {
+        char text[WEIR_ERROR_TEXT_BYTES];
+        (void)snprintf(text, sizeof(text),
+                       "its callback has failed, and is called again from the checkpoint%s%s",
+                       lease->job_error[0] != '\0' ? ": " : "", lease->job_error);
         lease->failed_kind = lease->kind;
-        report(lease->consumer, lease, &lease->failure, STATUS_CANCELLED,
-               "its callback has failed, and is called again from the checkpoint");
+        report(lease->consumer, lease, &lease->failure, STATUS_CANCELLED, text);
     } else if (lease->kind == JOB_RECORDS ? lease->core.failures == 0
                                           : lease->kind == lease->failed_kind) {
         lease_end_failure(lease);

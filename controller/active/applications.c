@@ -5,12 +5,13 @@
 
 #include "base/cleanup.h"
 #include "base/stream_name.h"
+#include "base/text.h"
 #include "controller/active/flows.h"
 #include "controller/active/kcl.h"
 #include "controller/active/leases.h"
 #include "proto/net/net.h"
 
-enum { PAGE_LEASES = 5000, STUCK_BYTES = 200 };
+enum { PAGE_LEASES = 5000, STUCK_BYTES = 256 };
 
 /* ---- applications ---- */
 
@@ -223,7 +224,14 @@ static void say_why_stuck(const struct description *d, const struct db_lease *le
     if (lease->checkpoint.type == DB_SHARD_END) {
         return;
     }
-    if (view->waits_for_parents) {
+    const Weir__LeaseFailure *failure = lease_failure_of(c, lease);
+    char detail[LEASE_FAILURE_TEXT_BYTES];
+    lease_failure_text(failure, detail);
+    const struct bytes shown = utf8_cut(bytes_of_string(detail), STUCK_BYTES - 48);
+    if (lease->worker == 0 && failure != NULL && failure->error[0] != '\0') {
+        (void)snprintf(out, STUCK_BYTES, "its last worker's callback failed%.*s", (int)shown.size,
+                       detail);
+    } else if (view->waits_for_parents) {
         (void)snprintf(out, STUCK_BYTES, "waits for its parent shardId-%012u to be finished",
                        (unsigned)view->waits_for);
     } else if (lease->worker == 0 && view->nobody_reads) {
@@ -234,7 +242,8 @@ static void say_why_stuck(const struct description *d, const struct db_lease *le
     } else if (view->stalled) {
         (void)snprintf(out, STUCK_BYTES, "its worker reaches no broker, or has no free thread");
     } else if (view->failing) {
-        (void)snprintf(out, STUCK_BYTES, "its worker's callback fails");
+        (void)snprintf(out, STUCK_BYTES, "its worker's callback fails%.*s", (int)shown.size,
+                       detail);
     } else if (lease->worker != 0 && !view->confirmed && age > c->options.lease_term_ms) {
         (void)snprintf(out, STUCK_BYTES, "its worker has not said that it processes it");
     } else if (lease->worker != 0) {
@@ -284,6 +293,7 @@ static bool add_lease(const struct db_lease *row, void *context)
     info->n_parents = lease_parents(c, row->shard, out->parents);
     info->parents = out->parents;
     info->stuck = out->stuck;
+    info->failure = lease_failure_of(c, row);
     d->leases[d->lease_count++] = info;
     return true;
 }

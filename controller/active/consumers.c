@@ -89,6 +89,7 @@ static bool fill_assigned(const struct controller *c, uint64_t application, uint
     lease_start_describe(c->db, &lease, controller_clock_ms(c), &out->message);
     out->message.n_parents = lease_parents(c, shard, out->parents);
     out->message.parents = out->parents;
+    out->message.failure = lease_failure_of(c, &lease);
     fill_memo(c->db, application, out);
     return true;
 }
@@ -278,6 +279,9 @@ static void sync_now(struct controller *c, struct session_call *call, Weir__Leas
     make_call(c, in, streams, &asked);
     enum status status = lease_sync(lease_duty(c)->core, controller_now(c), &asked,
                                     &lease_duty(c)->effects, &answer);
+    if (status == STATUS_OK) {
+        lease_failures_note(c, answer.application, in);
+    }
     if (status == STATUS_OK && in->leaving) {
         leave(c, call, &answer); /* the core's own proposal is the same */
         lease_effects_clear(&lease_duty(c)->effects);

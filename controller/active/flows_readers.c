@@ -5,6 +5,7 @@
 #include "base/crc32c.h"
 #include "base/minmax.h"
 #include "base/stream_name.h"
+#include "base/text.h"
 #include "controller/active/flows.h"
 #include "controller/active/kafka_positions.h"
 #include "controller/active/kcl.h"
@@ -96,17 +97,25 @@ static void note_abandoned(struct flows *all, struct flow *flow, const char *str
 }
 
 /* Of a user's application: deliveries and topics have reports of their own. */
-static void add_workers_word(struct lease_walk *walk, uint64_t shard, const struct lease_view *view,
-                             struct flow_lane *lane)
+static void add_workers_word(struct lease_walk *walk, const struct db_lease *lease,
+                             const struct lease_view *view, struct flow_lane *lane)
 {
+    const Weir__LeaseFailure *failure = lease_failure_of(walk->all->c, lease);
+    /* A worker that ends at its first exception never says that it is failing. */
+    bool has_failed = failure != NULL && failure->error[0] != '\0' && lane->has_work;
     lane->is_queued = view->queued;
-    lane->is_failing = view->failing;
-    if (view->failing) {
-        (void)snprintf(walk->error, sizeof(walk->error), "its callback fails in shard %u of %s",
-                       (unsigned)shard, lane->source != NULL ? lane->source : "its stream");
+    lane->is_failing = view->failing || has_failed;
+    if (lane->is_failing) {
+        char detail[LEASE_FAILURE_TEXT_BYTES], text[2 * LEASE_FAILURE_TEXT_BYTES];
+        lease_failure_text(failure, detail);
+        (void)snprintf(text, sizeof(text), "its callback fails in shard %u of %.128s%s",
+                       (unsigned)lease->shard, lane->source != NULL ? lane->source : "its stream",
+                       detail);
+        const struct bytes shown = utf8_cut(bytes_of_string(text), sizeof(walk->error) - 1);
+        (void)snprintf(walk->error, sizeof(walk->error), "%.*s", (int)shown.size, text);
         lane->error = walk->error;
     }
-    if (lane->has_work && !view->may_be_named) {
+    if (walk->has_workers && lane->has_work && !view->may_be_named) {
         note_abandoned(walk->all, walk->options.flow, lane->source);
     }
 }
@@ -147,8 +156,8 @@ static bool add_lease(const struct db_lease *lease, void *context)
          db_lease_worker_get(c->db, lease->worker, &walk->worker))) {
         lane.runner = walk->worker.name;
     }
-    if (is_viewed && lane.has_own_pace) {
-        add_workers_word(walk, lease->shard, &view, &lane);
+    if ((is_viewed || !walk->has_workers) && lane.has_own_pace) {
+        add_workers_word(walk, lease, &view, &lane);
     }
     flow_track_lane(&walk->all->tracker, walk->options.flow, &lane);
     return true;

@@ -5,12 +5,23 @@
 #include "controller/active/duty.h"
 #include "controller/core/lease/lease.h"
 
+enum { LEASE_FAILURE_SLOTS = 256, LEASE_ERROR_BYTES = 160, LEASE_FAILURE_TEXT_BYTES = 272 };
+
+/* A LeaseFailure with what it points to. The slot is free while message.records is 0. */
+struct lease_failure {
+    uint64_t application;
+    Weir__LeaseFailure message;
+    Weir__LeasePosition first, end;
+    char error[LEASE_ERROR_BYTES];
+};
+
 struct lease_duty {
     struct leases *core;
     struct lease_effects effects;
     struct list joins;         /* struct join_call, under way */
     uint64_t waits_ms;         /* no tick since then, for the sake of joins; 0: none */
     uint32_t commands, begins; /* proposed and not answered: changes; new streams */
+    struct lease_failure failures[LEASE_FAILURE_SLOTS];
 };
 
 static inline struct lease_duty *lease_duty(const struct controller *c)
@@ -39,6 +50,15 @@ void lease_position_pin(const struct controller *c, Weir__LeasePosition *positio
 Weir__LeasePosition lease_position_message(const struct db_position *position);
 /* How many. */
 size_t lease_parents(const struct controller *c, uint64_t id, uint64_t out[DB_PARENTS_MAX]);
+
+/* ---- lease_failures.c ---- */
+
+void lease_failures_note(const struct controller *c, uint64_t application,
+                         const Weir__LeaseSync *in);
+/* NULL: none is known that the checkpoint has not passed. Borrowed until the next LEASE_SYNC. */
+Weir__LeaseFailure *lease_failure_of(const struct controller *c, const struct db_lease *lease);
+/* The rest of a sentence, such as " at offset 7: no such customer". Empty for NULL. */
+void lease_failure_text(const Weir__LeaseFailure *failure, char out[LEASE_FAILURE_TEXT_BYTES]);
 
 /* ---- app_undo.c ---- */
 

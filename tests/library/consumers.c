@@ -285,3 +285,52 @@ CASE(without_consumers_of_aws_there_is_none_to_adopt_or_to_lag)
     assert_int_equal(lags->count, 0);
     weir_fan_out_lags_free(lags);
 }
+
+static enum weir_processed fail_on_b(struct weir_lease *lease, const struct weir_delivery *delivery,
+                                     void *context)
+{
+    char *processed = context;
+    for (size_t i = 0; i < delivery->count; i++) {
+        if (delivery->records[i].data[0] == 'b') {
+            weir_lease_set_error(lease, "b is\nbad");
+            return WEIR_FAILED;
+        }
+    }
+    for (size_t i = 0; i < delivery->count; i++) {
+        processed[strlen(processed)] = (char)delivery->records[i].data[0];
+    }
+    return WEIR_PROCESSED;
+}
+
+CASE(a_bad_record_waits_for_its_dead_letter_stream)
+{
+    const struct weir_consumer_options options = {.application = "picky",
+                                                  .streams = (const char *const[]){"mixed"},
+                                                  .stream_count = 1,
+                                                  .poll = true};
+    char processed[8] = "";
+    const struct weir_processor processor = {.context = processed, .records = fail_on_b};
+    struct weir_dead_letter_options letters = {.stream = "mixed", .attempts = 1};
+    struct weir_error trouble = {0};
+    create_filled("mixed");
+    OK(weir_consumer_open(client, &options, &processor, 0, &consumer, &why));
+    RETURNS(WEIR_INVALID, weir_consumer_set_dead_letters(consumer, &letters, &why));
+    while (strstr(trouble.text, ": b is bad") == NULL) {
+        OK(weir_consumer_poll(consumer, 60000));
+        weir_consumer_trouble(consumer, &trouble);
+    }
+    letters.stream = "letters";
+    OK(weir_consumer_set_dead_letters(consumer, &letters, &why));
+    while (strstr(trouble.text, "the record cannot go to letters") == NULL) {
+        OK(weir_consumer_poll(consumer, 60000));
+        weir_consumer_trouble(consumer, &trouble);
+    }
+    assert_string_equal(processed, "a");
+    create_filled("letters");
+    while (strlen(processed) < 2) {
+        OK(weir_consumer_poll(consumer, 60000));
+    }
+    assert_string_equal(processed, "ac");
+    assert_int_equal(weir_consumer_dead_letter_count(consumer), 1);
+    weir_consumer_close(consumer);
+}

@@ -10,7 +10,9 @@
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/random.h"
+#include "client/admin/admin.h"
 #include "client/admin/app_group.h"
+#include "proto/schema/lease.pb-c.h"
 
 static bool is_dry_run(const struct program *program)
 {
@@ -413,7 +415,31 @@ static int find_unprocessed(struct program *program, const struct weir_app_lease
                               lease->shard, lease->stream);
 }
 
-/* Workers fail and checkpoint by batches, so nobody knows which of the records is the bad one. */
+/* Whether a worker has narrowed its failure down to exactly this record. */
+static bool is_known_bad(const struct program *program, const char *name,
+                         const struct weir_app_lease *lease, const struct weir_read_record *record)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    uint64_t shard = (uint64_t)lease->stream_id << 32 | lease->shard;
+    Weir__AppControl request = WEIR__APP_CONTROL__INIT;
+    request.action = WEIR__APP_CONTROL__ACTION__DESCRIBE;
+    request.application = (char *)(uintptr_t)name;
+    request.has_after = true;
+    request.after = shard - 1;
+    struct admin_read read = {RPC_APP_CONTROL, &request.base, &weir__app_reply__descriptor, &arena,
+                              NULL};
+    struct weir_error error;
+    if (admin_read(program->client, &read, program->timeout_ms, &error) != WEIR_OK) {
+        return false;
+    }
+    const Weir__AppReply *reply = read.reply;
+    const Weir__LeaseFailure *failure = reply->n_leases > 0 ? reply->leases[0]->failure : NULL;
+    return failure != NULL && failure->shard == shard && failure->records == 1 &&
+           failure->first != NULL && failure->first->offset == record->position.offset &&
+           failure->first->sub_sequence == record->sub_sequence;
+}
+
+/* For a worker that has not narrowed its failure down yet, or never does, such as the KCL. */
 static void warn_of_batch(const struct program *program, const char *name, const char *stream,
                           const struct weir_read_record *record)
 {
@@ -424,7 +450,8 @@ static void warn_of_batch(const struct program *program, const char *name, const
         "warning: this is only the first of the records that wait. If the worker fails on a batch, "
         "this record may be good, and the bad one a later one.\n"
         "  to see them:           weir get %s --from %s --count 20%s\n"
-        "  to reach the bad one:  run the worker with one record per batch until it fails again\n"
+        "  to reach the bad one:  wait until 'app describe' names one record; a worker of the KCL "
+        "or of Weir 1.2 must run with one record per batch\n"
         "  to take a skip back:   weirctl app undo %s\n"
         "A program that keeps its own positions ignores a skip: move its position instead.",
         stream, number, record->aggregated ? " --deaggregate" : "", name);
@@ -503,7 +530,8 @@ int run_app_skip(struct program *program, const char *const *words)
     }
     bool is_last = false;
     code = find_unprocessed(program, lease, !d.is_kcl, &record, &is_last);
-    if (code == EXIT_CODE_OK && !is_last) {
+    if (code == EXIT_CODE_OK && !is_last &&
+        (d.is_kcl || !is_known_bad(program, words[0], lease, &record))) {
         warn_of_batch(program, words[0], lease->stream, &record);
     }
     return code == EXIT_CODE_OK ? skip_record(program, words[0], lease, &record) : code;

@@ -45,8 +45,10 @@ struct weir_lease; /* a shard that this worker processes; valid until `closed` h
 
 enum weir_processed {
     WEIR_PROCESSED = 0,
-    WEIR_FAILED = 1, /* nothing is skipped: after a pause (0.2 s, doubling, at most 30 s) the shard
-                      * begins again at its checkpoint, with `initialised` */
+    /* Nothing is skipped: after a pause the shard begins again at its checkpoint, with
+     * `initialised`. The records of a failed batch come again in halves, until the bad record comes
+     * alone. The pause is 0.2 s until then, and afterwards doubles up to 30 s. */
+    WEIR_FAILED = 1,
 };
 
 enum weir_shutdown {
@@ -183,6 +185,24 @@ void weir_consumer_resume(struct weir_consumer *consumer);
  * open. Any thread. */
 void weir_consumer_gather(struct weir_consumer *consumer, uint32_t wait_ms);
 
+/* Exactly one of the two names is set. Strings are copied. */
+struct weir_dead_letter_options {
+    const char *queue;  /* a message's body is the record's data, and attributes name its origin */
+    const char *stream; /* gets a record with the same partition key and data */
+    uint32_t attempts;  /* how often the record must have failed alone; 3 */
+};
+
+/* From now on, a record that keeps failing is sent to a queue or stream, and its shard goes on behind
+ * it. The send blocks the callback's thread. While it fails, the shard waits, and `trouble` says why.
+ * A worker that dies before its checkpoint may send a record twice. Any thread.
+ *
+ * INVALID  not exactly one name; a stream that the consumer reads; options.checkpoint_self is set */
+WEIR_NODISCARD enum weir_status weir_consumer_set_dead_letters(
+    struct weir_consumer *consumer, const struct weir_dead_letter_options *options,
+    struct weir_error *error);
+/* How many records this worker has sent there. Any thread. */
+uint64_t weir_consumer_dead_letter_count(struct weir_consumer *consumer);
+
 /* The worker stops, as with weir_consumer_stop(), once it has processed what its shards held at this call
  * or when it got them, and no shard is left without a living worker. That includes the children of closed
  * shards. So when all workers of an application have stopped like this, all that was put before their
@@ -254,6 +274,10 @@ enum weir_lease_state {
 /* Any thread; cheap enough to ask before each record. To leave a long callback early, checkpoint the
  * last record that was processed and return WEIR_FAILED: the others are delivered again. */
 enum weir_lease_state weir_lease_get_state(const struct weir_lease *lease);
+
+/* Says why the running callback will return WEIR_FAILED. `trouble`, weirctl health and a dead letter
+ * get the first 159 bytes of `text`, which is UTF-8. Only on that callback's thread. */
+void weir_lease_set_error(struct weir_lease *lease, const char *text);
 
 /* As weir_consumer_pause(), for one shard and independently of it. The pause ends with the lease. */
 void weir_lease_pause(struct weir_lease *lease);

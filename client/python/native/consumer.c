@@ -221,6 +221,23 @@ static PyObject *consumer_pause(PyObject *Py_UNUSED(module), PyObject *args)
     return none();
 }
 
+static PyObject *consumer_dead_letters(PyObject *Py_UNUSED(module), PyObject *args)
+{
+    PyObject *capsule;
+    struct weir_dead_letter_options options = {0};
+    struct weir_error error = {0};
+    struct handle *consumer =
+        PyArg_ParseTuple(args, "OzzI", &capsule, &options.queue, &options.stream, &options.attempts)
+            ? handle_acquire(capsule, &consumer_kind)
+            : NULL;
+    if (consumer == NULL) {
+        return NULL;
+    }
+    enum weir_status status = weir_consumer_set_dead_letters(consumer->object, &options, &error);
+    handle_release(consumer);
+    return none_or_raise(status, error.text);
+}
+
 static PyObject *consumer_stats(PyObject *Py_UNUSED(module), PyObject *capsule)
 {
     struct weir_consumer_counters counters;
@@ -233,12 +250,13 @@ static PyObject *consumer_stats(PyObject *Py_UNUSED(module), PyObject *capsule)
     weir_consumer_counters(consumer->object, &counters);
     weir_consumer_trouble(consumer->object, &trouble);
     weir_consumer_get_lag(consumer->object, &lag);
+    uint64_t dead_letters = weir_consumer_dead_letter_count(consumer->object);
     handle_release(consumer);
-    return Py_BuildValue("nnnIINndN", (Py_ssize_t)counters.records,
-                         (Py_ssize_t)counters.checkpoints, (Py_ssize_t)counters.failures,
-                         counters.leases, counters.leases_lost,
-                         error_new(trouble.status, trouble.text), (Py_ssize_t)lag.records,
-                         (double)lag.age_ms / 1000, PyBool_FromLong(lag.is_upper_bound));
+    return Py_BuildValue(
+        "nnnIINndNn", (Py_ssize_t)counters.records, (Py_ssize_t)counters.checkpoints,
+        (Py_ssize_t)counters.failures, counters.leases, counters.leases_lost,
+        error_new(trouble.status, trouble.text), (Py_ssize_t)lag.records, (double)lag.age_ms / 1000,
+        PyBool_FromLong(lag.is_upper_bound), (Py_ssize_t)dead_letters);
 }
 
 /* ---- a lease: these keep the GIL, so on_closed() cannot come between ---- */
@@ -282,6 +300,20 @@ static PyObject *lease_seek(PyObject *Py_UNUSED(module), PyObject *args)
     return none_or_raise(status, error.text);
 }
 
+static PyObject *lease_set_error(PyObject *Py_UNUSED(module), PyObject *args)
+{
+    PyObject *capsule;
+    const char *text;
+    struct handle *lease =
+        PyArg_ParseTuple(args, "Oy", &capsule, &text) ? handle_acquire(capsule, &lease_kind) : NULL;
+    if (lease == NULL) {
+        return NULL;
+    }
+    weir_lease_set_error(lease->object, text);
+    handle_release(lease);
+    return none();
+}
+
 static PyObject *lease_state(PyObject *Py_UNUSED(module), PyObject *capsule)
 {
     struct handle *lease = handle_acquire(capsule, &lease_kind);
@@ -311,9 +343,11 @@ PyMethodDef consumer_functions[] = {
     {"consumer_stop", consumer_stop, METH_VARARGS, NULL},
     {"consumer_stop_at_tip", consumer_stop_at_tip, METH_O, NULL},
     {"consumer_pause", consumer_pause, METH_VARARGS, NULL},
+    {"consumer_dead_letters", consumer_dead_letters, METH_VARARGS, NULL},
     {"consumer_stats", consumer_stats, METH_O, NULL},
     {"lease_checkpoint", lease_checkpoint, METH_VARARGS, NULL},
     {"lease_seek", lease_seek, METH_VARARGS, NULL},
+    {"lease_set_error", lease_set_error, METH_VARARGS, NULL},
     {"lease_state", lease_state, METH_O, NULL},
     {"lease_pause", lease_pause, METH_VARARGS, NULL},
     {0},

@@ -144,7 +144,8 @@ class Client(Resource):
 
     def consumer(self, streams: str | Iterable[str], *, application: str, start: Start = "trim-horizon", worker: str | None = None,
                  auto_checkpoint: bool = True, checkpoint_interval: float = 1.0, max_records: int | None = None,
-                 prefetch_bytes: int = 64 * MIB, linger: float = 0.0, follow: bool = True) -> Consumer:
+                 prefetch_bytes: int = 64 * MIB, linger: float = 0.0, follow: bool = True,
+                 dead_letter_queue: str | None = None, dead_letter_stream: str | None = None, attempts: int | None = None) -> Consumer:
         """Joins `application` as a worker, and creates the application if it is new. Call run() next.
 
         `start` applies only to streams that the application has never read. With `auto_checkpoint`, processed batches are
@@ -152,14 +153,24 @@ class Client(Resource):
         the handler processes in about 5 seconds. A smaller batch waits up to `linger` seconds for more records of its shard.
 
         Without `follow`, run() returns once this worker's shards are processed up to where they ended when it got them, and no
-        other shard is left without a worker."""
+        other shard is left without a worker.
+
+        A record that has failed alone `attempts` times (3), by an exception of run()'s `retry_on`, is sent to `dead_letter_queue` or
+        `dead_letter_stream`, and its shard goes on. Without either, the record is retried for ever."""
         handle = self._call(_native.consumer_open, application, (streams,) if isinstance(streams, str) else tuple(streams), worker,
                             starting_point(start), integer("prefetch_bytes", prefetch_bytes, high=2**48),
                             0 if max_records is None else integer("max_records", max_records), auto_checkpoint,
                             milliseconds("checkpoint_interval", checkpoint_interval), milliseconds("linger", linger) if linger else 0)
         if not follow:
             _native.consumer_stop_at_tip(handle)
-        return self._adopt(Consumer(handle, application, auto_checkpoint, self))
+        consumer = self._adopt(Consumer(handle, application, auto_checkpoint, self))
+        if (dead_letter_queue, dead_letter_stream, attempts) != (None, None, None):
+            try:
+                consumer._set_dead_letters(dead_letter_queue, dead_letter_stream, 3 if attempts is None else attempts)
+            except BaseException:
+                consumer.close()
+                raise
+        return consumer
 
     def close(self) -> None:
         """Also closes its consumers, readers and producers, and raises what Producer.close() raises."""

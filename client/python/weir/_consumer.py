@@ -12,7 +12,7 @@ from typing import Any, Union
 
 from . import _native
 from ._arguments import integer, milliseconds
-from ._errors import ClosedError, Error, FencedError, Redeliver
+from ._errors import ClosedError, Error, FencedError, InvalidError, Redeliver
 from ._lease import Batch, Lease
 from ._producer import Work, closing_tasks, current_work
 from ._resource import Child, Resource
@@ -29,7 +29,8 @@ class ConsumerStats:
     """Totals since the consumer was opened. `leases` are held now, and `trouble` is the oldest error that is still being retried.
 
     `records_behind` are not processed yet in this worker's shards, as of each shard's last read; `behind_is_upper_bound` is as in
-    a Batch. `seconds_behind` is the age of the oldest of them, and also rises while a handler blocks and nothing is read."""
+    a Batch. `seconds_behind` is the age of the oldest of them, and also rises while a handler blocks and nothing is read.
+    `dead_letters` are the records that it has sent to its dead-letter queue or stream."""
     records: int
     checkpoints: int
     failures: int
@@ -39,6 +40,7 @@ class ConsumerStats:
     records_behind: int = 0
     seconds_behind: float = 0.0
     behind_is_upper_bound: bool = False
+    dead_letters: int = 0
 
 
 def reject_unfinished(function: object, result: object) -> None:
@@ -84,9 +86,11 @@ class _Processor:
             return True
         except (Redeliver, FencedError) as error:
             _log.info("%s, shard %d, starts again at its checkpoint: %r", lease.stream, lease.shard, error)
-        except self.retry_on:
+        except self.retry_on as error:
+            lease._note_error(error)
             _log.exception("%s, shard %d, starts again at its checkpoint", lease.stream, lease.shard)
         except BaseException as error:
+            lease._note_error(error)
             self.fail(error)
         finally:
             current_work.reset(outer)
@@ -134,7 +138,12 @@ class Consumer(Child):
         self._tasks: dict[Any, bool] = {}  # of weir.aio, for which they wait. True: it is cancelled with run()
         self._has_finished = threading.Event()
         self._errors: list[BaseException] = []
+        self._has_dead_letters = False
         super().__init__(client)
+
+    def _set_dead_letters(self, queue: str | None, stream: str | None, attempts: int) -> None:
+        _native.consumer_dead_letters(self._handle, queue, stream, integer("attempts", attempts))
+        self._has_dead_letters = True
 
     def run(self, handler: Callable[[Batch], object], *, threads: int = 1, retry_on: Exceptions = (),
             on_assign: Callable[[Lease], object] | None = None, on_release: Callable[[Lease], object] | None = None,
@@ -143,12 +152,15 @@ class Consumer(Child):
         the shards over, and closes the consumer.
 
         A batch is processed when its handler returns. An exception stops the worker and is raised here, unless it is one of
-        `retry_on`: then it is logged, and the shard starts again at its checkpoint after a pause.
+        `retry_on`: then it is logged, and the shard starts again at its checkpoint after a pause. The records of a failed
+        batch come again in halves, also at the next worker, until the bad record comes alone.
 
         `threads` includes the calling one; a shard is never on two at once. Each lease begins with `on_assign`. It ends with
         `on_release`, which is the last chance to checkpoint, or else with `on_lost`, as after a handler's exception."""
         if not all(isinstance(kind, type) and issubclass(kind, Exception) for kind in (retry_on if isinstance(retry_on, tuple) else (retry_on,))):
             raise TypeError(f"retry_on must be a subclass of Exception or a tuple of them, not {retry_on!r}")
+        if self._has_dead_letters and retry_on == ():
+            raise InvalidError("dead letters need retry_on, such as retry_on=Exception: any other exception stops the worker")
         processor = _Processor(handler, on_assign, on_release, on_lost, retry_on, self._auto_checkpoint, self._fail)
         others = [threading.Thread(target=self._poll, args=(processor,), name=f"weir-consumer-{number}", daemon=True)
                   for number in range(1, integer("threads", threads, high=1024))]

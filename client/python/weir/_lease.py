@@ -4,6 +4,7 @@ from __future__ import annotations
 import contextlib
 import enum
 import threading
+import traceback
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, overload
 
@@ -85,6 +86,13 @@ class Lease:
         with self._lock, contextlib.suppress(ClosedError):
             if self._handle is not None and not self._is_gone:
                 _native.lease_pause(self._handle, pauses)
+
+    def _note_error(self, error: BaseException) -> None:
+        """For weirctl health. Ctrl-C and a cancelled task say nothing about the records."""
+        if self._handle is not None and isinstance(error, Exception):
+            text = "".join(traceback.format_exception_only(type(error), error)).strip()
+            with contextlib.suppress(ClosedError):
+                _native.lease_set_error(self._handle, text.replace("\0", " ").encode(errors="replace"))
 
     def _end(self) -> None:
         with self._lock:
