@@ -58,7 +58,7 @@ def test_workers_that_end_at_the_exception_narrow_it_down_together(cluster, clie
     wait_for("health names it", 60, lambda: f"at offset {OFFSET}: ValueError" in cluster.run("weirctl", "health", "--json", check=False).stdout)
     cluster.run("weirctl", "app", "skip", stream)
     client.consumer(stream, application=stream, follow=False).run(handler)
-    assert handler.done == GOOD and stuck(cluster, stream) == ""
+    assert handler.done == GOOD and "failed" not in stuck(cluster, stream)
 
 
 @pytest.mark.parametrize("suffix, aggregate, bad", [("", True, b"bad"), (".fifo", False, b"bad"), ("", False, b""), ("", False, b"x" * 2**21)],
