@@ -116,7 +116,7 @@ LAYERS = {
     "controller/gateway/kms": "lib/access lib/aws lib/iam/rights controller/state controller/state/secret",
     "controller/gateway": "lib/oidc lib/access lib/aws lib/iam lib/iam/rights proto/net proto/schema controller/active controller/context "
                           "controller/gateway/iam controller/gateway/kms controller/state/db controller/state/secret lib/delivery/spec",
-    "controller/rpc": "lib/risk controller/core/coordinator lib/kafka_topic lib/topics controller/state/db "
+    "controller/rpc": "lib/risk lib/team controller/core/coordinator lib/kafka_topic lib/topics controller/state/db "
                       "lib/access lib/iam lib/iam/rights lib/aws lib/delivery/spec lib/dynamodb lib/process proto/net proto/schema controller/active "
                       "controller/gateway controller/raft controller/context controller/core controller/core/lease controller/state controller/state/secret",
     "controller/server": "lib/process proto/rpc proto/net controller/raft controller/state/db controller/rpc controller/state/secret",
@@ -168,7 +168,7 @@ PUBLIC = ("lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/sql/value/rules.h",
           "apps/analytics/schedule/coordinator.h", "apps/analytics/schedule/shares.h", "apps/worker/turnstile.h",
           "client/admin/stream_details.h", "client/queue/on_behalf.h", "client/producer/marks.h", "client/producer/strict.h",
           "client/admin/app_group.h", "client/admin/stream_key.h", "client/consumer/memo.h", "lib/function/attempt.h",
-          "client/admin/audit.h", "client/admin/kafka_groups.h",
+          "client/admin/audit.h", "client/admin/kafka_groups.h", "lib/team/stream_limits.h",
           "broker/stream/api/ordered.h", "broker/stream/shard/ordinals.h",
           "client/admin/empty_shard.h", "controller/active/sizes.h", "controller/active/providers.h", "controller/gateway/key_pairs.h",
           "controller/gateway/verifiers.h",

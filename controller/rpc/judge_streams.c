@@ -1,8 +1,12 @@
 /* The rules of changes to streams and their archive. */
+#include <stdio.h>
+
 #include "base/stream_name.h"
 #include "controller/rpc/judgment.h"
 #include "lib/iam/rights/resource.h"
 #include "lib/kafka_topic/settings.h"
+#include "lib/team/stream_limits.h"
+#include "lib/team/team.h"
 
 bool judge_create_stream(struct judgment *j, const Weir__CreateStream *in)
 {
@@ -107,10 +111,41 @@ static bool allows_kafka(struct judgment *j, const Weir__KafkaChange *in,
             judge_rule(j, ACCESS_kinesis_DecreaseStreamRetentionPeriod, stream));
 }
 
-static bool allows_limiting(struct judgment *j, struct access_resource stream)
+/* Why only an operator may make this change. False: whoever manages the stream may. */
+static bool limits_need_operator(const struct judgment *j, const Weir__StreamLimits *in,
+                                 struct access_resource stream, char why[RIGHTS_TEXT_BYTES])
 {
-    return judge_rule(j, ACCESS_weir_LimitStream, access_cluster) &&
-           judge_resource(j, ACCESS_AFFECTED, stream);
+    if (stream.stream == NULL) {
+        return false;
+    }
+    const Weir__Team *team =
+        team_of_stream(watch_settings(j->c->watch), stream.name, stream.stream);
+    if (team != NULL && team_has_quota(team)) {
+        (void)snprintf(why, RIGHTS_TEXT_BYTES, "The stream belongs to team %s, which has a quota.",
+                       team->name);
+        return true;
+    }
+    const char *limit = stream_limits_reserved(stream.stream, in);
+    if (limit != NULL) {
+        (void)snprintf(why, RIGHTS_TEXT_BYTES,
+                       "The limit %s was set by an operator, or before the upgrade to 1.3 was "
+                       "finished. An operator releases it by setting it to 'cluster'.",
+                       limit);
+    }
+    return limit != NULL;
+}
+
+static bool allows_limiting(struct judgment *j, const Weir__StreamLimits *in,
+                            struct access_resource stream)
+{
+    char why[RIGHTS_TEXT_BYTES];
+    if (rights_probe(j->c, j->call, ACCESS_weir_LimitStream, access_cluster)) {
+        return judge_rule(j, ACCESS_weir_LimitStream, access_cluster) &&
+               judge_resource(j, ACCESS_AFFECTED, stream);
+    }
+    return judge_rule(j, ACCESS_kinesis_UpdateStreamMode, stream) &&
+           (!limits_need_operator(j, in, stream, why) ||
+            judge_also(j, ACCESS_weir_OperateCluster, access_cluster, why));
 }
 
 bool judge_stream_control(struct judgment *j, const Weir__StreamControl *in)
@@ -150,7 +185,7 @@ bool judge_stream_control(struct judgment *j, const Weir__StreamControl *in)
     case WEIR__STREAM_CONTROL__KIND_LIMITS:
         return judge_rule(j, ACCESS_weir_OperateCluster, access_cluster);
     case WEIR__STREAM_CONTROL__KIND_STREAM_LIMITS:
-        return allows_limiting(j, stream);
+        return allows_limiting(j, in->stream_limits, stream);
     case WEIR__STREAM_CONTROL__KIND_DISTRIBUTION:
         return judge_rule(j, ACCESS_kinesis_UpdateStreamRecordDistributionStrategy, stream);
     case WEIR__STREAM_CONTROL__KIND_KAFKA:

@@ -6,6 +6,7 @@
 #include "base/results_stream.h"
 #include "base/stream_name.h"
 #include "controller/active/stamps.h"
+#include "controller/context/rights.h"
 #include "controller/rpc/internal.h"
 #include "controller/state/secret/secret.h"
 #include "lib/kafka_topic/settings.h"
@@ -249,6 +250,9 @@ void handle_stream_control(struct controller *c, struct session_call *call, Weir
         Weir__CmdStreamControl control = WEIR__CMD_STREAM_CONTROL__INIT;
         control.control = in;
         control.warm_shards = warm_shards_of(c, in);
+        control.limits_by_user = in->kind_case == WEIR__STREAM_CONTROL__KIND_STREAM_LIMITS &&
+                                 !rights_probe(c, call, ACCESS_weir_LimitStream, access_cluster) &&
+                                 command_version_is_known(c, COMMAND_VERSION_8);
         Weir__Command command = COMMAND(STREAM_CONTROL, stream_control, &control);
         command.request = in->request;
         command_for_call(c, call, &command,

@@ -46,9 +46,9 @@ def streams():
     yield change("kinesis_SplitShard stream", "weirctl shard split {stream} 0", "POST /streams/{stream}/split shard=0")
     yield change("kinesis_MergeShards plain", "weirctl shard merge {plain} 0 1", "POST /streams/{plain}/merge shard=0 neighbour=1")
     yield change("kinesis_UpdateStreamMode stream", "weirctl stream mode {stream} on-demand", "PUT /streams/{stream}/mode mode=on-demand",
-                 "weirctl stream third-copy {stream} 5ms")
-    yield change("weir_LimitStream AFFECTED=stream", "weirctl stream limits {stream} --write-records 8", "PUT /streams/{stream}/limits write_records=7",
-                 lookups="kinesis:ListShards")
+                 "weirctl stream third-copy {stream} 5ms", "weirctl stream limits {stream} --write-records 7",
+                 "PUT /streams/{stream}/limits write_records=7")
+    yield change("weir_LimitStream AFFECTED=stream", "weirctl stream limits {stream} --write-records 8", lookups="kinesis:ListShards", any_action=True)
     yield change("kinesis_UpdateMaxRecordSize stream", "weirctl stream record-size {stream} 2MiB", "PUT /streams/{stream}/record-size size=2MiB")
     yield change("kinesis_StartStreamEncryption plain", "weirctl stream encrypt {plain}", "PUT /streams/{plain}/encryption")
     yield change("kinesis_StopStreamEncryption stream", "weirctl stream decrypt {stream} --key {stream.key}",

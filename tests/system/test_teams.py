@@ -127,6 +127,26 @@ def test_only_an_operator_sets_and_deletes_teams(admin):
 
 
 @pytest.mark.main
+def test_a_user_sets_limits_unless_an_operators_limit_or_a_quota_is_in_the_way(admin):
+    team, owner = Team(admin), admin.user(policy("kinesis:*"))
+    limits = "weirctl", "stream", "limits", team.stream()
+    for size in "4MiB", "8MiB":
+        owner.run(*limits, "--write-bytes", size)
+    admin.run(*limits, "--write-records", "10", "--write-bytes", "cluster", "--iterator-calls", "none")
+    for value in "11", "9", "none", "cluster":
+        assert "write_records was set by an operator" in fails(owner, *limits, "--write-records", value)
+    for size in "2MiB", "3MiB":
+        owner.run(*limits, "--write-bytes", size, "--iterator-calls", "7", "--write-records", "10")
+    assert "by an operator" in fails(owner, *limits, "--write-records", "11")
+    admin.run(*limits, "--write-bytes", "3MiB")  # it keeps the value, and takes it over
+    assert "write_bytes was set by an operator" in fails(owner, *limits, "--write-bytes", "4MiB")
+    admin.run(*limits, "--write-records", "cluster")
+    assert owner.json(*limits, "--write-records", "11")["write_records"] == 11
+    team.set("--shards", "4")
+    assert f"team {team.name}, which has a quota" in fails(owner, *limits, "--write-records", "12")
+    assert "kinesis:UpdateStreamMode" in fails(admin.user(policy("kinesis:List*")), *limits, "--read-calls", "1")
+
+
 def test_no_call_exceeds_the_quota_of_shards(admin, lake):
     team, kinesis = Team(admin, "--shards", "4"), admin.client("kinesis", attempts=1)
     firehose = admin.client("firehose", attempts=1)

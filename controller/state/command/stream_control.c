@@ -12,6 +12,7 @@
 #include "controller/state/command/reshard.h"
 #include "controller/state/command/teams.h"
 #include "controller/state/db/indexes.h"
+#include "lib/team/stream_limits.h"
 #include "proto/schema/cluster_limits.h"
 
 bool control_refuse_state(struct control *c, enum db_stream_state state)
@@ -274,12 +275,18 @@ static bool change_limits(struct control *c)
     if (!needs_active(c)) {
         return false;
     }
+    const Weir__StreamLimits *in = c->in->stream_limits;
+    if (c->limits_by_user && stream_limits_reserved(a, in) != NULL) {
+        command_refuse(c->result, STATUS_DENIED, "An operator has just set limits of stream %s.",
+                       c->stream.name);
+        return false;
+    }
+    a->user_limits = c->limits_by_user ? a->user_limits | stream_limits_changed(a, in) : 0;
     Weir__StreamLimits *copy = malloc(sizeof(*copy));
     if (copy == NULL) {
         return control_no_memory(c);
     }
     weir__stream_limits__init(copy);
-    const Weir__StreamLimits *in = c->in->stream_limits;
     copy->write_bytes = in->write_bytes;
     copy->write_records = in->write_records;
     copy->read_bytes = in->read_bytes;
@@ -419,6 +426,7 @@ void command_stream_control(struct db *db, const Weir__Command *command, struct 
     AUTO(control_release)
     struct control c = {.db = db,
                         .in = command->stream_control->control,
+                        .limits_by_user = command->stream_control->limits_by_user,
                         .result = result,
                         .settings = db_settings_get(db),
                         .now_ms = db_meta(db)->time_ms};

@@ -18,6 +18,7 @@ struct control {
     /* Copies of the stream's rows, stored when the change is allowed; none for the account. */
     struct db_stream stream;
     Weir__StreamAttributes *attributes;
+    bool limits_by_user; /* as CmdStreamControl has it */
     bool stream_changed;
     Weir__StreamAttributes before;  /* for the answer */
     const Weir__Consumer *consumer; /* ditto; NULL: none */

@@ -105,6 +105,7 @@ static const struct since {
     {&weir__command__descriptor, 4 /* history_divisor */, 6},
     {&weir__command__descriptor, WEIR__COMMAND__KIND_ORIGIN, 6},
     {&weir__cmd_stream_control__descriptor, 2 /* warm_shards */, 6},
+    {&weir__cmd_stream_control__descriptor, 2020 /* limits_by_user */, 8},
     {&weir__table_request__descriptor, 6 /* token */, 6},
     {&weir__command__descriptor, WEIR__COMMAND__KIND_SKIP_DAMAGE, 6},
     {&weir__cmd_queue__descriptor, 119 /* notes_expiry */, 6},
