@@ -1,7 +1,6 @@
 #include "lib/record/moment.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 #include <time.h>
@@ -10,7 +9,7 @@
 #include "base/quantity.h"
 #include "lib/record/times.h"
 
-enum { TEXT_BYTES = 160, YEAR_2000_S = 946684800 };
+enum { TEXT_BYTES = 160 };
 
 static enum status refuse(struct error *error, const char *text, const char *why)
 {
@@ -76,24 +75,15 @@ static enum status to_ms(const struct iso_time *typed, const char *text, uint64_
 
 /* ---- the forms ---- */
 
-/* "1766498400", with a fraction, or in milliseconds or less. `is_marked`: an @ came before it. */
-static enum status read_number(const char *text, bool is_marked, uint64_t *out_ms,
-                               struct error *error)
+/* "1766498400", with a fraction, or in milliseconds or less. */
+static enum status read_number(const char *text, uint64_t *out_ms, struct error *error)
 {
     int64_t us = 0;
-    unsigned long long whole = strtoull(text, NULL, 10);
     if (strlen(text) == 8 && strchr(text, '.') == NULL && (text[0] == '1' || text[0] == '2')) {
         return error_set(error, STATUS_INVALID,
                          "'%s' has two readings: the day %.4s-%.2s-%.2s, and seconds since 1970, "
                          "which are %s.0",
                          text, text, text + 4, text + 6, text);
-    }
-    if (!is_marked && whole > 0 && whole < YEAR_2000_S && strchr(text, '.') == NULL) {
-        return error_set(
-            error, STATUS_INVALID,
-            "'%.20s' has two readings: 'offset %.20s' in a shard, and seconds since 1970, "
-            "which are %.20s.0",
-            text, text, text);
     }
     const char *why = times_read_timestamp(bytes_of_string(text), false, &us);
     if (why != NULL || us < 0) {
@@ -151,11 +141,10 @@ static enum status read_moment(const char *text, uint64_t now_ms, bool is_future
     if (take_ago(at, now_ms, out_ms)) {
         return STATUS_OK;
     }
-    bool is_marked = at[0] == '@';
-    at += is_marked;
+    at += at[0] == '@';
     if (at[0] != '\0' && strspn(at, "0123456789.") == strlen(at) &&
         strchr(at, '.') == strrchr(at, '.')) {
-        return read_number(at, is_marked, out_ms, error);
+        return read_number(at, out_ms, error);
     }
     char room[TEXT_BYTES];
     struct iso_time typed;

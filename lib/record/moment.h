@@ -13,7 +13,7 @@
  *     1766498400   1766498400.5   1766498400250     since 1970, by their magnitude seconds or less
  *
  * and the other spellings of times.h. Without a zone it is the local one (TZ). INVALID with a sentence:
- * no such day, or two readings. 601 has two, since it may be an offset; 601.0 and @601 are times.
+ * no such day, or two readings.
  * Reads the zone's rules: any thread, but none while another one changes the environment. */
 NODISCARD enum status moment_read(const char *text, uint64_t now_ms, uint64_t *out_ms,
                                   struct error *error);

@@ -16,7 +16,7 @@ enum {
     SEQUENCE_DIGITS_MIN = 40, /* of 56; moments have 19 at most */
     OFFSET_DIGITS_MAX = 11,   /* of a bare number that may be one; milliseconds have 13 */
     FIRST_WORD_BYTES = 32,
-    MARKED_BYTES = 24,
+    YEAR_2000_S = 946684800,
     USER_RECORD_DIGITS_MAX = 9,
     NUMBER_BYTES = 96,
 };
@@ -91,17 +91,6 @@ static enum status read_bare_moment(const char *text, struct read_place *out, st
     return STATUS_OK;
 }
 
-/* After "at-timestamp" a number is a time, however small. */
-static enum status read_named_moment(const char *text, struct read_place *out, struct error *error)
-{
-    char marked[MARKED_BYTES];
-    if (is_integer(text, OFFSET_DIGITS_MAX)) {
-        (void)snprintf(marked, sizeof(marked), "@%s", text);
-        text = marked;
-    }
-    return moment_read(text, clock_unix_ms(), &out->timestamp_ms, error);
-}
-
 /* The known word that the text is, or begins with: "offset 601". *more is then what follows it. */
 static const struct word *take_word(const char *text, const char **more)
 {
@@ -129,8 +118,8 @@ static void take_user_record(const char *text, const char *open, const char *clo
                    out->is_in_aggregate ? (int)(mark - text) : NUMBER_BYTES - 1, text);
 }
 
-enum status place_read_in_shard(const char *word, const char *more, struct read_place *out,
-                                struct error *error)
+static enum status read_any_place(const char *word, const char *more, struct read_place *out,
+                                  struct error *error)
 {
     const struct word *known = take_word(word, &more);
     *out = (struct read_place){.from = known == NULL ? WEIR_AT_SEQUENCE_NUMBER : known->from};
@@ -145,7 +134,7 @@ enum status place_read_in_shard(const char *word, const char *more, struct read_
         return error_set(error, STATUS_INVALID, "'%.60s' needs a value after it", word);
     }
     if (out->from == WEIR_AT_TIMESTAMP) {
-        return read_named_moment(text, out, error);
+        return moment_read(text, clock_unix_ms(), &out->timestamp_ms, error);
     }
     char number[NUMBER_BYTES];
     if (known != NULL && known->is_offset) {
@@ -161,10 +150,22 @@ enum status place_read_in_shard(const char *word, const char *more, struct read_
     return STATUS_OK;
 }
 
+enum status place_read_in_shard(const char *word, const char *more, struct read_place *out,
+                                struct error *error)
+{
+    enum status status = read_any_place(word, more, out, error);
+    if (status == STATUS_OK && out->bare_number != 0 && out->bare_number < YEAR_2000_S) {
+        char why[WEIR_ERROR_TEXT_BYTES];
+        place_write_ambiguity(out, why);
+        return error_set(error, STATUS_INVALID, "%s", why);
+    }
+    return status;
+}
+
 enum status place_read(const char *word, const char *more, struct read_place *out,
                        struct error *error)
 {
-    enum status status = place_read_in_shard(word, more, out, error);
+    enum status status = read_any_place(word, more, out, error);
     return status == STATUS_OK && (out->is_offset || out->is_in_aggregate)
                ? error_set(error, STATUS_INVALID,
                            "%s is a place in one shard, and this command needs a time",

@@ -24,7 +24,8 @@ bool place_wants_more(const char *word);
  * offset or a user record. */
 NODISCARD enum status place_read(const char *word, const char *more, struct read_place *out,
                                  struct error *error);
-/* The same for a command that can be about one shard, and then calls place_locate(). */
+/* The same for a command that can be about one shard, and then calls place_locate(). It takes an
+ * offset, so a bare number that would be a time before the year 2000 is INVALID. */
 NODISCARD enum status place_read_in_shard(const char *word, const char *more,
                                           struct read_place *out, struct error *error);
 

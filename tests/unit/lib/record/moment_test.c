@@ -67,8 +67,7 @@ TEST(numbers_since_1970_are_told_apart_by_their_size)
     expect("0", 0);
     expect("601.0", 601000);
     expect("@601", 601000);
-    refuse("601", "two readings");
-    refuse("946684799", "offset 946684799");
+    expect("601", 601000);
 }
 
 TEST(the_local_zone_counts_where_none_is_given)
