@@ -115,6 +115,37 @@ def test_a_profile_with_an_access_key(shell, admin, stream):
     shell(f"{variables} weir stream delete {stream} --profile admin", 6)
 
 
+def test_a_profile_takes_an_exported_key(shell, stream):
+    shell(f""". ./env; eval "$(weirctl key create {stream} --export)"; WEIR_CERT= WEIR_KEY= weir profile create exported""")
+    assert stream in shell("weir stream list --profile exported")
+    assert "neither a certificate nor" in shell(". ./env; WEIR_CERT= WEIR_KEY= weir profile create nobody 2>&1")
+
+
+def test_a_destructive_command_names_the_profiles_cluster(shell, cluster, stream):
+    shell(". ./env; weir profile create main; weir profile use main")
+    note = f"using the cluster of profile main ({cluster.env['WEIR_BOOTSTRAP']})"
+    assert note not in shell(f"weir stream describe {stream} 2>&1; . ./env; weirctl stream retention {stream} 12h 2>&1")
+    assert note in shell(f"weirctl shard skip {stream} 0 --accept-loss", 2)
+    shown = shell(f"echo n | script --quiet --command 'exec weir stream delete {stream}' /dev/null")
+    assert shown.index(note) < shown.index("[y/N]")
+    assert note in shell(f"weir stream delete {stream} 2>&1")
+
+
+# ---- questions ----
+
+@main
+def test_only_a_typed_command_asks(shell, stream, tmp_path):
+    def asks(line):
+        """Types the line into an interactive shell, and then answers with no."""
+        (tmp_path / "typed").write_text(f"{line}\nn\nexit\n")
+        return "[y/N]" in shell(". ./env; script --quiet --command 'bash --norc --noediting -i' /dev/null <typed")
+
+    delete = f"weir stream delete {stream}"
+    (tmp_path / "nightly.sh").write_text(f"weirctl stream retention {stream} 12h\n{delete}\n")
+    assert asks(delete) and asks(f"{delete} | cat") and stream in shell(". ./env; weir stream list")
+    assert not asks("sh nightly.sh") and stream not in shell(". ./env; weir stream list")
+
+
 @pytest.mark.parametrize("script, text", [("weir profile create a", "give --bootstrap"), (". ./env; weir profile create ../a", "name has"),
                                           (". ./env; weir profile create a --ca missing", "missing: No such file"),
                                           (". ./env; WEIR_KEY= weir profile create a", "belong together"), ("weir completion fish", "bash or zsh")])

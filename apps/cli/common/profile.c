@@ -126,6 +126,13 @@ static const char *chosen_profile(const struct program *program, char current[PR
     return profile_current(current) ? current : NULL;
 }
 
+static char applied_name[PROFILE_NAME_BYTES];
+
+const char *profile_applied(void)
+{
+    return applied_name[0] != '\0' ? applied_name : NULL;
+}
+
 enum status profile_apply(const struct program *program, struct error *error)
 {
     static bool is_applied;
@@ -164,6 +171,7 @@ enum status profile_apply(const struct program *program, struct error *error)
             }
         }
     }
+    (void)snprintf(applied_name, sizeof(applied_name), "%s", name);
     (void)unsetenv("WEIR_PROFILE");
     return STATUS_OK;
 }
@@ -198,6 +206,12 @@ static void gather(const struct program *program, const char *values[SETTINGS])
         given->bootstrap != NULL && other != NULL && strcmp(other, given->bootstrap) != 0;
     for (size_t i = 0; i < SETTINGS; i++) {
         values[i] = options[i] != NULL || is_foreign ? options[i] : variable(settings[i].variable);
+    }
+    /* libweir takes AWS's variables if nothing else names the caller, as after 'key create --export'. */
+    if (!is_foreign && values[CERT] == NULL && values[ACCESS_KEY_ID] == NULL) {
+        values[ACCESS_KEY_ID] = variable("AWS_ACCESS_KEY_ID");
+        values[SECRET_ACCESS_KEY] = variable("AWS_SECRET_ACCESS_KEY");
+        values[SESSION_TOKEN] = variable("AWS_SESSION_TOKEN");
     }
 }
 
@@ -251,6 +265,12 @@ int run_profile_create(struct program *program, const char *const *words)
     enum status status = print_settings(values, to, &error);
     if (fclose(to) != 0) {
         status = error_set(&error, STATUS_NO_MEMORY, "out of memory");
+    }
+    if (status == STATUS_OK && values[CERT] == NULL && values[ACCESS_KEY_ID] == NULL) {
+        (void)fprintf(stderr,
+                      "%s: warning: the profile has neither a certificate nor an access key, so "
+                      "each command needs one\n",
+                      program->name);
     }
     return finish_change(program, words[0],
                          status == STATUS_OK ? write_file(path, text, &error) : status, &error);

@@ -10,5 +10,8 @@ enum { PROFILE_NAME_BYTES = 65 };
  * it too. Only the first call does anything. INVALID, NOT_FOUND, IO. */
 NODISCARD enum status profile_apply(const struct program *program, struct error *error);
 
+/* The name of the profile that profile_apply() has applied; NULL if there is none. */
+const char *profile_applied(void);
+
 /* The profile of `profile use`. False: there is none. */
 bool profile_current(char out[PROFILE_NAME_BYTES]);

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "apps/cli/common/complete.h"
+#include "apps/cli/common/confirm.h"
 #include "apps/cli/common/former.h"
 #include "apps/cli/common/help.h"
 #include "apps/cli/common/place.h"
@@ -93,47 +94,6 @@ int program_error(const struct program *program, const struct weir_error *error)
 {
     const char *text = error->text[0] != '\0' ? error->text : weir_status_text(error->status);
     return program_fail(program, error->status, "%s", text);
-}
-
-bool program_asks(const struct program *program)
-{
-    return !program->json && args_given(&program->args, "--yes", 0) == NULL &&
-           isatty(STDIN_FILENO) != 0 && isatty(STDERR_FILENO) != 0;
-}
-
-bool program_confirm(struct program *program, const char *format, ...)
-{
-    char answer[16] = "";
-    uint64_t asked_ms = clock_steady_ms();
-    if (!program_asks(program)) {
-        return true;
-    }
-    va_list arguments;
-    va_start(arguments, format);
-    (void)fflush(stdout);
-    (void)vfprintf(stderr, format, arguments);
-    va_end(arguments);
-    (void)fputs(" [y/N] ", stderr);
-    if (fgets(answer, sizeof(answer), stdin) == NULL || (answer[0] != 'y' && answer[0] != 'Y')) {
-        (void)program_fail(program, WEIR_CANCELLED, "nothing was changed");
-        return false;
-    }
-    program->until_ms += program->until_ms != 0 ? clock_steady_ms() - asked_ms : 0;
-    return true;
-}
-
-static bool confirm_command(struct program *program, const char *question, const char *const *words)
-{
-    char text[1024] = "";
-    if (question == NULL || args_given(&program->args, "--dry-run", 0) != NULL) {
-        return true;
-    }
-    for (const char *at = question; *at != '\0'; at += *at == '{' ? strlen("{1}") : 1) {
-        size_t size = strlen(text);
-        (void)snprintf(text + size, sizeof(text) - size, "%.*s", *at == '{' ? 300 : 1,
-                       *at == '{' ? words[at[1] - '1'] : at);
-    }
-    return program_confirm(program, "%s", text);
 }
 
 bool program_reader_is_gone(void)
@@ -511,8 +471,8 @@ static int run(struct program *program, const struct command *command)
         return program_error(program, &error);
     }
     const char *const *words = program->args.words + own;
-    int code = confirm_command(program, command->question, words) ? command->run(program, words)
-                                                                  : EXIT_CODE_FAILED;
+    int code =
+        confirm_command(program, command, words) ? command->run(program, words) : EXIT_CODE_FAILED;
     if (code == EXIT_CODE_NOT_FOUND && strncmp(command->arguments, "STREAM", 6) == 0) {
         suggest_stream(program, program->args.words[own]);
     }

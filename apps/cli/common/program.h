@@ -102,7 +102,8 @@ int program_fail(const struct program *program, enum weir_status status, const c
     __attribute__((format(printf, 3, 4)));
 int program_error(const struct program *program, const struct weir_error *error);
 
-/* Whether a person is asked before a destructive step: on a terminal, without --yes and --json. */
+/* Whether a person is asked before a destructive step: the command was typed on a terminal, without
+ * --yes and --json. A script's commands do not ask, even if the script runs on a terminal. */
 bool program_asks(const struct program *program);
 /* Asks if so. False: the answer was not yes, which it has reported; exit with EXIT_CODE_FAILED. A
  * question that is always the same belongs into the command's row. */
