@@ -158,6 +158,31 @@ def test_the_cluster_is_as_after_its_start(start, tmp_path):
     assert (tmp_path / "mine/notes").exists()
 
 
+def test_nothing_protects_a_resource(start, tmp_path):
+    dev = start("--stream", "orders:2")
+    own_keys = dev.kms.list_keys()["Keys"]
+    deny = policy("*", effect="Deny", Principal="*")
+    topic = dev.run("weir", "topic", "create", "payments.fifo", "--archive-days", "30").strip()
+    dev.sns.publish(TopicArn=topic, Message="kept", MessageGroupId="a", MessageDeduplicationId="a")
+    dev.sns.set_topic_attributes(TopicArn=topic, AttributeName="Policy", AttributeValue=policy(
+        ["sns:DeleteTopic", "sns:SetTopicAttributes"], topic, "Deny", Principal="*"))
+    dev.sqs.create_queue(QueueName="jobs", Attributes={"Policy": deny})
+    dev.kms.create_key(Policy=deny, BypassPolicyLockoutSafetyCheck=True)
+    dev.dynamodb.create_table(TableName="leases", KeySchema=[{"AttributeName": "id", "KeyType": "HASH"}], BillingMode="PAY_PER_REQUEST",
+                              AttributeDefinitions=[{"AttributeName": "id", "AttributeType": "S"}])
+    dev.run("weirctl", "consumer", "register", "orders", "mailer")
+    dev.run("weirctl", "delivery", "target", "create", "cold", "--folder", tmp_path)
+    dev.run("weirctl", "archive", "set", "--target", "cold")
+    dev.run("weirctl", "stream", "archive", "orders", "--allow-clear")
+    dev.run("weir", "put", "orders", stdin="old")
+    dev.run("weirctl", "team", "set", "all", "--prefix", "*", "--shards", "1")
+    dev.iam.put_user_policy(UserName="dev", PolicyName="nothing", PolicyDocument=policy("*", effect="Deny"))
+    dev.run("weir", "dev", "reset")
+    assert "cold" not in dev.run("weirctl", "delivery", "target", "list") and dev.run("weir", "get", "orders") == ""
+    assert not dev.sns.list_topics()["Topics"] and not dev.sqs.list_queues().get("QueueUrls") and not dev.dynamodb.list_tables()["TableNames"]
+    assert dev.kms.list_keys()["Keys"] == own_keys and not json.loads(dev.run("weirctl", "team", "list", "--json"))["teams"]
+
+
 def test_long_lists_and_calls_at_once(start):
     dev = start()
     for number in range(130):

@@ -10,9 +10,11 @@
 #include "base/clock.h"
 #include "base/config.h"
 #include "base/dev_cluster.h"
+#include "client/admin/admin.h"
 #include "client/admin/kafka_groups.h"
 #include "lib/delivery/spec/spec.h"
 #include "lib/delivery/spec/target.h"
+#include "proto/schema/team.pb-c.h"
 
 enum { PAUSE_MS_MAX = 100, RESPONSE_BYTES = 64 * 1024 };
 
@@ -68,6 +70,30 @@ static void sweep_definitions(struct sweep *s)
     weir_definitions_free(list);
 }
 
+#define TOPIC_ARN "\"TopicArn\": \"arn:aws:sns:us-east-1:000000000000:%s\""
+
+static enum weir_status delete_topic(struct sweep *s, const char *name)
+{
+    char input[2 * DEV_PATH_BYTES];
+    (void)snprintf(input, sizeof(input), "{" TOPIC_ARN "}", name);
+    return weir_topic_call(s->client, "DeleteTopic", input, 0, NULL, &s->error);
+}
+
+/* Removes the policy and the archive, either of which can prevent the topic's deletion. */
+static void unprotect_topic(const struct sweep *s, const char *name)
+{
+    static const char *const attributes[] = {"Policy", "ArchivePolicy"};
+    for (size_t i = 0; i < sizeof(attributes) / sizeof(*attributes); i++) {
+        char input[2 * DEV_PATH_BYTES];
+        (void)snprintf(input, sizeof(input),
+                       "{" TOPIC_ARN ", \"AttributeName\": \"%s\", \"AttributeValue\": \"\"}", name,
+                       attributes[i]);
+        enum weir_status status =
+            weir_topic_call(s->client, "SetTopicAttributes", input, 0, NULL, NULL);
+        (void)status; /* the next deletion says what is left */
+    }
+}
+
 static void sweep_topics(struct sweep *s)
 {
     struct weir_topics *list = NULL;
@@ -76,12 +102,12 @@ static void sweep_topics(struct sweep *s)
         return;
     }
     for (size_t i = 0; i < list->count; i++) {
-        char input[2 * DEV_PATH_BYTES];
-        (void)snprintf(input, sizeof(input),
-                       "{\"TopicArn\": \"arn:aws:sns:us-east-1:000000000000:%s\"}",
-                       list->topics[i].name);
-        note(s, "topic", list->topics[i].name,
-             weir_topic_call(s->client, "DeleteTopic", input, 0, NULL, &s->error));
+        const char *name = list->topics[i].name;
+        enum weir_status status = delete_topic(s, name);
+        note(s, "topic", name, status);
+        if (status != WEIR_OK) {
+            unprotect_topic(s, name);
+        }
     }
     weir_topics_free(list);
 }
@@ -163,6 +189,39 @@ static void sweep_kafka_groups(struct sweep *s)
         call.force = true;
         note(s, "Kafka group", call.group,
              admin_kafka_groups(s->client, &call, 0, &s->arena, &reply, &s->error));
+    }
+}
+
+/* The archive protects its target, and can go once its streams have. */
+static void sweep_archive(struct sweep *s)
+{
+    struct weir_archive *archive = NULL;
+    const struct weir_archive_change call = {.action = WEIR_ARCHIVE_UNSET, .accept_loss = true};
+    if (is_listed(s, "the archive", weir_archive_status(s->client, 0, &archive, &s->error)) &&
+        archive->is_set) {
+        note(s, "archive in", archive->target,
+             weir_archive_control(s->client, &call, 0, &s->error));
+    }
+    weir_archive_free(archive);
+}
+
+/* A team's quota could refuse the streams of the options. */
+static void sweep_teams(struct sweep *s)
+{
+    Weir__Empty nothing = WEIR__EMPTY__INIT;
+    struct admin_read read = {RPC_TEAMS, &nothing.base, &weir__teams__descriptor, &s->arena, NULL};
+    if (!is_listed(s, "teams", admin_read(s->client, &read, 0, &s->error))) {
+        return;
+    }
+    const Weir__Teams *list = read.reply;
+    for (size_t i = 0; i < list->n_teams; i++) {
+        Weir__TeamControl call = WEIR__TEAM_CONTROL__INIT;
+        call.team = list->teams[i]->team;
+        call.deletes = true;
+        const struct admin_question question = {
+            .method = RPC_TEAM_CONTROL, .body = &call.base, .changes = true};
+        note(s, "team", call.team->name,
+             admin_ask(s->client, &question, ADMIN_WAIT(0, NULL, &s->error)));
     }
 }
 
@@ -278,8 +337,9 @@ static void sweep_tables(struct sweep *s)
 bool dev_empty(const struct dev *dev, struct weir_client *client)
 {
     static void (*const steps[])(struct sweep *) = {
-        sweep_definitions, sweep_topics,       sweep_queues,       sweep_streams, sweep_iam,
-        sweep_tables,      sweep_applications, sweep_kafka_groups, sweep_keys};
+        sweep_definitions, sweep_topics, sweep_queues,       sweep_streams,
+        sweep_iam,         sweep_tables, sweep_applications, sweep_kafka_groups,
+        sweep_keys,        sweep_teams,  sweep_archive};
     enum { STEPS = sizeof(steps) / sizeof(*steps) };
     struct sweep s = {.dev = dev, .client = client};
     bool is_empty[STEPS] = {0};

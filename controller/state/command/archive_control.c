@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/cleanup.h"
+#include "base/dev_cluster.h"
 #include "base/minmax.h"
 #include "base/stream_name.h"
 #include "controller/state/command/archive.h"
@@ -192,8 +193,24 @@ static void set(struct request *r)
              next.target, next.bucket, next.prefix, next.lag_ms / 1000, next.keep_ms / 1000);
 }
 
+/* 'weir dev' runs no archivist, which would delete these rows. Its reset gives them up. */
+static void forget_dropped_rows(struct db *db)
+{
+    struct archive_row row;
+    for (uint64_t after = 0; db_archive_next(db, after, &row); after = row.shard) {
+        if (row.state == ARCHIVE_DROPPED) {
+            db_archive_delete(db, row.shard);
+        }
+    }
+}
+
 static void unset(struct request *r)
 {
+    if (r->in->accept_loss && is_dev_cluster(db_meta(r->db)->cluster) &&
+        r->settings->command_version >= COMMAND_VERSION_8 &&
+        db_archive_totals(r->db)->rows == db_archive_count(r->db, ARCHIVE_DROPPED)) {
+        forget_dropped_rows(r->db);
+    }
     if (!is_in_use(r, "the archive cannot be removed")) {
         Weir__ClusterSettings settings = *r->settings;
         settings.archive = NULL;
