@@ -200,6 +200,18 @@ def test_an_exit_without_pythons_handlers_stores_or_warns(program, client, strea
         assert "may be lost" in finish(cut_off, ENDINGS[ending])[1]
 
 
+@pytest.mark.parametrize("value, is_hooked", [("", True), ("0", False), ("False", False)])
+def test_the_exit_hooks_can_be_switched_off(program, stream, value, is_hooked):
+    assert finish(program("""
+        import os, re, signal, sys, weir
+        os.environ["WEIR_EXIT_HOOKS"] = sys.argv[2]
+        exit_now, raise_now = os._exit, signal.raise_signal
+        weir.Client().producer(sys.argv[1]).put("0").result()
+        caught = int(re.search(r"SigCgt:\\s*(\\w+)", open("/proc/self/status").read())[1], 16)
+        print(os._exit is not exit_now, signal.raise_signal is not raise_now, bool(caught >> signal.SIGTERM - 1 & 1))
+        """, stream, value))[0].split() == [str(is_hooked)] * 3
+
+
 def test_a_fork_that_python_is_not_told_of(program, client, stream):
     finish(program("""
         import ctypes, os, sys, time, weir

@@ -5,6 +5,7 @@
 #include <pthread.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <unistd.h>
 
 enum { EXIT_WAIT_MS = 30000, KILL_WAIT_MS = 2000, STEP_MS = 5, YIELDS = 4 };
@@ -89,6 +90,24 @@ static PyObject *before_exit(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(ar
     return none();
 }
 
+/* Whether the package may wrap os._exit() and handle SIGTERM. */
+static bool may_hook_exits(void)
+{
+    static const char *const off[] = {"0", "false", "no", "off"};
+    const char *value = getenv("WEIR_EXIT_HOOKS");
+    for (size_t i = 0; value != NULL && i < sizeof(off) / sizeof(*off); i++) {
+        if (strcasecmp(value, off[i]) == 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static PyObject *hooks_exits(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(args))
+{
+    return PyBool_FromLong(may_hook_exits());
+}
+
 bool host_watch(struct weir_producer *producer)
 {
     static bool is_registered;
@@ -103,7 +122,8 @@ bool host_watch(struct weir_producer *producer)
     (void)pthread_mutex_unlock(&watched_lock);
     is_registered = is_registered || atexit(on_c_exit) == 0;
     /* Python does not see this handler, so a program's own replaces it. Process 1 ignores the signal. */
-    if (getpid() != 1 && sigaction(SIGTERM, NULL, &action) == 0 && action.sa_handler == SIG_DFL) {
+    if (may_hook_exits() && getpid() != 1 && sigaction(SIGTERM, NULL, &action) == 0 &&
+        action.sa_handler == SIG_DFL) {
         (void)signal(SIGTERM, on_terminate);
     }
     return true;
@@ -164,6 +184,7 @@ static PyObject *yield_before_forks(PyObject *Py_UNUSED(module), PyObject *Py_UN
 
 PyMethodDef host_functions[] = {
     {"before_exit", before_exit, METH_NOARGS, NULL},
+    {"hooks_exits", hooks_exits, METH_NOARGS, NULL},
     {"yield_before_forks", yield_before_forks, METH_NOARGS, NULL},
     {0},
 };

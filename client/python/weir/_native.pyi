@@ -43,6 +43,8 @@ def put_outcome(put: Put, /) -> bytes | Error | None: ...
 def put_watch(put: Put, done: _Done, future: object, watcher: object, /) -> bool:
     """The first call's `done` gets a list of `future` and all watchers. False: there is an outcome already."""
 def flush(producer: Handle, timeout_ms: int, done: _Done, /) -> None: ...
+def hooks_exits() -> bool:
+    """False if WEIR_EXIT_HOOKS is off."""
 def before_exit() -> None:
     """Flushes all producers for up to two seconds, and warns on standard error if that fails."""
 def yield_before_forks() -> None:

@@ -100,7 +100,8 @@ def _register_exit(pid: int) -> None:
         sys.modules["multiprocessing.util"].Finalize(None, _close_all, exitpriority=0)
     if "celery.signals" in sys.modules:
         sys.modules["celery.signals"].worker_process_shutdown.connect(_close_all)
-    _wrap_exits()
+    if _native.hooks_exits():
+        _wrap_exits()
 
 
 @functools.cache
