@@ -13,6 +13,7 @@ import random
 
 from cluster import expect, wait_until
 from harness.clients import ACCOUNT, assume_role, client, create_role, error_of, policy
+from harness.kafka_clients import Kafka
 from harness.retries import attempt
 
 
@@ -480,5 +481,57 @@ class ArchiveHoles(Archived):
         return cluster.run("weir", "get", self.name, check=False).stdout.splitlines()  # it reports the gap
 
 
+class KafkaTopics(Stream):
+    """Kafka's compressed batches with headers, an idempotent producer and a group's offsets: `batch` 2, `index` 2, `producers` 3."""
+    since, name = "4366f038", "topic"
+
+    def produce(self, cluster, count):
+        lines = numbered(len(self.lines), len(self.lines) + count)
+        with Kafka.of(cluster) as kafka:
+            kafka.kcat("-P", "-t", self.name, "-z", "zstd", "-H", "origin=test", "-X", "enable.idempotence=true", stdin="\n".join(lines) + "\n")
+        self.lines += lines
+        return lines
+
+    def consume(self, cluster):
+        with Kafka.of(cluster) as kafka:
+            return kafka.kcat("-q", "-e", "-G", "billing", "-X", "auto.offset.reset=earliest", self.name).stdout.splitlines()
+
+    def store(self, cluster):
+        cluster.create(self.name, 1)
+        cluster.run("weirctl", "stream", "kafka", self.name, "on", "--set", "max.message.bytes=500000")
+        self.put(cluster, 10)
+        self.produce(cluster, 50)
+        expect(self.consume(cluster) == self.lines, "the group reads all lines")
+
+    def read(self, cluster):
+        with Kafka.of(cluster) as kafka:
+            return {**super().read(cluster), "kafka": kafka.kcat("-q", "-e", "-C", "-t", self.name, "-f", "%o %T %h %s\n").stdout}
+
+    def resume(self, cluster):
+        lines = self.produce(cluster, 5)
+        expect(self.consume(cluster) == lines, "the group goes on at its offset")
+
+
+class Teams(Stream):
+    """A team with a quota, and its stream, which has limits and is retained by size."""
+    since, name = "4366f038", "search-queries"
+
+    def store(self, cluster):
+        cluster.run("weirctl", "team", "set", "search", "--prefix", "search-", "--shards", "1")
+        cluster.create(self.name, 1)
+        cluster.run("weirctl", "stream", "retention-size", self.name, "1GiB")
+        cluster.run("weirctl", "stream", "limits", self.name, "--write-records", "500")
+        self.put(cluster, 10)
+
+    def read(self, cluster):
+        team = cluster.json("weirctl", "team", "describe", "search")
+        return {**super().read(cluster), "team": [team["prefixes"], team["shards"]], "limits": cluster.json("weirctl", "stream", "limits", self.name),
+                "size": cluster.json("weirctl", "stream", "describe", self.name)["retention_bytes"]}
+
+    def resume(self, cluster):
+        super().resume(cluster)
+        expect(cluster.run("weirctl", "stream", "create", "search-more", "--shards", "1", check=False).returncode != 0, "the quota holds")
+
+
 KINDS = (Records, Segments, BulkFiles, Resharded, Encrypted, Checkpoints, AccessKeys, Iam, Tables, Deliveries, SqlApplications,
-         SqlState, Queues, Topics, Archived, ArchiveHoles, Escrow)
+         SqlState, Queues, Topics, Archived, ArchiveHoles, KafkaTopics, Teams, Escrow)

@@ -3,7 +3,7 @@
 kind that it has (kinds.py), is backed up and is stopped. Today's programs open its directories and, separately, restore its backup.
 Both times everything must be there, and work must go on from where the release stopped.
 
-usage: stored_data.py --bin DIR [--only RELEASE]"""
+usage: stored_data.py --bin DIR [--only RELEASE] [--main]      --main opens the directories of the last release"""
 import contextlib
 import os
 import shutil
@@ -13,7 +13,7 @@ import tempfile
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "integration"))
 from cluster import Cluster, alone, arguments_of, expect, run_all, wait_until, with_modules  # noqa: E402
-from kinds import KINDS  # noqa: E402
+from kinds import KINDS, KafkaTopics  # noqa: E402
 from old_programs import includes, programs_of, releases  # noqa: E402
 
 # Small files, so that a few MB fill segments, get indexes and wrap the journal.
@@ -51,8 +51,9 @@ class Stored:
         if os.path.exists(self.kept):
             return
         shutil.rmtree(self.live, ignore_errors=True)
-        with Cluster(programs_of(self.release), settings=SETTINGS, directory=self.live) as cluster:
-            self.kinds = [kind() for kind in KINDS if includes(self.release, kind.since)]
+        programs = programs_of(self.release)
+        self.kinds = [kind() for kind in KINDS if includes(self.release, kind.since)]
+        with Cluster(programs, settings=SETTINGS, directory=self.live, kafka=includes(self.release, KafkaTopics.since)) as cluster:
             late = [kind for kind in self.kinds if getattr(kind, "follows_backup", False)]
             for kind in self.kinds:
                 if kind not in late:
@@ -109,7 +110,7 @@ def the_backup_is_restored(stored, programs):
 
 
 def main():
-    arguments = arguments_of(__doc__, "--only")
+    arguments = arguments_of(__doc__, "--only", main=[f"the directories of {releases()[-1]} are opened"])
     with_modules(["boto3"], ["boto3"])
     alone()
     with contextlib.ExitStack() as homes:

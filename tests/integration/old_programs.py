@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""usage: old_programs.py: builds the programs of the releases in tests/compat/releases, which tests of upgrades begin with.
+"""usage: old_programs.py [--last]: builds the programs of the releases in tests/compat/releases, which tests of upgrades begin with.
+--last builds only the last one.
 
 Each release is built once, without optimization, in build/releases/COMMIT; a test that needs one builds it if it is not there.
 WEIR_OLD_REVISION names one commit to use in place of the list. Clones share the objects through ccache."""
@@ -89,4 +90,5 @@ def build_old():
 
 
 if __name__ == "__main__":
-    sys.exit(run_all([(f"release {release} is built", lambda release=release: programs_of(release)) for release in releases()]))
+    wanted = releases()[-1:] if sys.argv[1:] == ["--last"] else releases()
+    sys.exit(run_all([(f"release {release} is built", lambda release=release: programs_of(release)) for release in wanted]))
