@@ -29,6 +29,7 @@ static struct shard_retention hook_retention(void *context, uint64_t shard)
                                     .mib = stream->attributes->retention_mib,
                                     .local_s = stream->attributes->archive_local_s,
                                     .since_ms = stream->attributes->archive_since_ms,
+                                    .is_implied = stream->attributes->archive_is_implied,
                                     .is_unknown = may_have_archive &&
                                                   stream->attributes->archive_local_s == 0};
 }

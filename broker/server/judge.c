@@ -205,8 +205,9 @@ static bool allows_on_shard(const struct judge *j, struct session_call *call, en
     if (stream == NULL) {
         return allows_unlisted(j, call, shard);
     }
-    /* Of the hidden streams, workers read those of topics. */
-    if (!is_judged(call) && (stream_is_ledger(stream->name) ||
+    /* Of the hidden streams, workers read those of topics, and upload ledgers. */
+    bool uploads = call->method == RPC_ARCHIVE_FETCH || call->method == RPC_ARCHIVE_TELL;
+    if (!is_judged(call) && ((stream_is_ledger(stream->name) && !uploads) ||
                              (stream_is_of_topics(stream->name) && call->method == RPC_PUT))) {
         session_reply_error(call, STATUS_DENIED, NULL, ACCESS_HIDDEN_FORMAT, stream->name);
         return false;

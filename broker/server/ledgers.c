@@ -37,6 +37,12 @@ static struct ledger_replicas replicas(void *context, const struct shard *shard)
         .disk_full = own.full || (is_any_full && 2 * with_space <= others.count + 1)};
 }
 
+static void read_archived(void *context, const struct shard *shard, struct log_read *read,
+                          struct error *why)
+{
+    api_read_archived(((struct group *)context)->api, shard, read, why);
+}
+
 enum status group_open_ledgers(struct group *g, struct error *error)
 {
     const struct server_config *config = g->loop->server->config;
@@ -58,6 +64,7 @@ enum status group_open_ledgers(struct group *g, struct error *error)
                                       .context = g,
                                       .cluster_ms = cluster_ms,
                                       .confirm = group_confirm,
+                                      .read_archived = read_archived,
                                       .replicas = replicas,
                                       .controller = group_controller,
                                       .schedule = group_schedule};

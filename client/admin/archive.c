@@ -22,6 +22,8 @@ static const Weir__ArchiveControl__Action actions[] = {
     [WEIR_ARCHIVE_ADOPT] = WEIR__ARCHIVE_CONTROL__ACTION__ADOPT,
     [WEIR_ARCHIVE_ALLOW_FEWER_ZONES] = WEIR__ARCHIVE_CONTROL__ACTION__ALLOW_FEWER_ZONES,
     [WEIR_ARCHIVE_REINITIALIZE] = WEIR__ARCHIVE_CONTROL__ACTION__REINITIALIZE,
+    [WEIR_ARCHIVE_SET_ALL] = WEIR__ARCHIVE_CONTROL__ACTION__SET,
+    [WEIR_ARCHIVE_SET_NOT_ALL] = WEIR__ARCHIVE_CONTROL__ACTION__SET,
 };
 
 static const struct admin_wait until_known = {
@@ -34,7 +36,7 @@ enum weir_status weir_archive_control(struct weir_client *client,
                                       const struct weir_archive_change *change, uint32_t timeout_ms,
                                       struct weir_error *error)
 {
-    if (change->action < WEIR_ARCHIVE_SET || change->action > WEIR_ARCHIVE_REINITIALIZE) {
+    if (change->action < WEIR_ARCHIVE_SET || change->action > WEIR_ARCHIVE_SET_NOT_ALL) {
         return handle_error(error, STATUS_INVALID, "unknown action %d", (int)change->action);
     }
     Weir__ArchiveSettings settings = WEIR__ARCHIVE_SETTINGS__INIT;
@@ -43,10 +45,13 @@ enum weir_status weir_archive_control(struct weir_client *client,
     settings.prefix = admin_text(change->prefix);
     settings.lag_ms = change->lag_ms;
     settings.keep_ms = change->keep_ms;
+    settings.covers_all = change->action == WEIR_ARCHIVE_SET_ALL;
+    settings.allows_clear = settings.covers_all && change->allow_clear;
 
     Weir__ArchiveControl body = WEIR__ARCHIVE_CONTROL__INIT;
     body.action = actions[change->action];
-    body.settings = change->action == WEIR_ARCHIVE_SET ? &settings : NULL;
+    body.settings = body.action == WEIR__ARCHIVE_CONTROL__ACTION__SET ? &settings : NULL;
+    body.ends_all = change->action == WEIR_ARCHIVE_SET_NOT_ALL;
     body.stream = admin_text(change->stream);
     body.shard = change->shard;
     body.local_s = change->local_s;

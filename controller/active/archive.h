@@ -4,6 +4,7 @@
 
 #include "base/arena.h"
 #include "base/gaps.h"
+#include "base/stream_name.h"
 #include "controller/active/duty.h"
 #include "proto/schema/archive_rules.h"
 #include "proto/schema/balance.pb-c.h"
@@ -77,10 +78,13 @@ static inline uint64_t archive_listed_from(const struct controller *c, const Wei
                             is_unknown ? size->end : size->local_start);
 }
 
-/* For how many hours the stream's records must not be deleted. */
+/* For how many hours the stream's records must not be deleted. A ledger's do not expire (A51). */
 static inline uint32_t archive_hours(const struct controller *c, const struct db_stream *stream,
                                      uint64_t now_ms)
 {
+    if (stream_is_ledger(stream->name)) {
+        return ARCHIVE_RETENTION_FOREVER;
+    }
     return archive_kept_hours(archive_settings(c), watch_attributes(c->watch, stream->id),
                               stream->retention_hours, now_ms);
 }

@@ -92,7 +92,8 @@ static void expire_outgrown(struct controller *c)
     const struct db_stream *const *streams = watch_streams(c->watch, &total);
     for (size_t i = 0; i < total && !controller_awaits_escrow(c); i++) {
         const Weir__StreamAttributes *a = watch_attributes(c->watch, streams[i]->id);
-        if (a != NULL && a->retention_mib != 0 && a->archive_local_s == 0) {
+        if (a != NULL && a->retention_mib != 0 &&
+            (a->archive_local_s == 0 || a->archive_is_implied)) {
             add_outgrown(c, streams[i], (uint64_t)a->retention_mib << 20, &command);
         }
     }

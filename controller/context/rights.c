@@ -351,7 +351,9 @@ enum status rights_emit(struct controller *c, struct session_call *call, bool wa
                         enum status (*emit)(void *context, const Weir__MetadataUpdate *update))
 {
     enum rpc_role role = call->caller.role;
-    if (role == RPC_ROLE_BROKER || (role == RPC_ROLE_ADMIN && wants_ledgers) ||
+    /* Workers must find a ledger's leader from the moment that it is archived. */
+    if (role == RPC_ROLE_BROKER || role == RPC_ROLE_WORKER ||
+        (role == RPC_ROLE_ADMIN && wants_ledgers) ||
         (!hides_policies(call) && !watch_settings(c->watch)->has_queues)) {
         return emit(call, update);
     }

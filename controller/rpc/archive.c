@@ -7,6 +7,7 @@
 #include "controller/rpc/internal.h"
 #include "lib/delivery/spec/target.h"
 #include "lib/iam/rights/resource.h"
+#include "proto/schema/command_version.h"
 
 /* That the target exists is for the command to check. */
 static enum status check_target(struct controller *c, const char *name, const char *bucket,
@@ -67,6 +68,14 @@ static enum status check_set(struct controller *c, const Weir__ArchiveSettings *
         return error_set(
             error, STATUS_IN_USE,
             "the archive's target, bucket and prefix cannot change after a restore has written there");
+    }
+    char why[GATE_TEXT_BYTES];
+    if (in->covers_all && command_is_held_back(c, COMMAND_VERSION_8, why)) {
+        return error_set(error, STATUS_UNSUPPORTED, "%s", why);
+    }
+    if (in->covers_all && !old->covers_all && !servers_have_reached(c, COMMAND_VERSION_8)) {
+        return error_set(error, STATUS_UNSUPPORTED,
+                         "--all waits for the upgrade to be finished: see weirctl upgrade check");
     }
     enum status status = check_target(c, in->target[0] != '\0' ? in->target : old->target,
                                       in->bucket[0] != '\0' ? in->bucket : old->bucket, error);
@@ -152,8 +161,9 @@ void handle_archive_control(struct controller *c, struct session_call *call,
         return;
     }
     const struct db_stream *stream = watch_stream_find(c->watch, in->stream);
+    const Weir__ArchiveSettings *set = watch_settings(c->watch)->archive;
     if (in->action == WEIR__ARCHIVE_CONTROL__ACTION__STREAM_ON && !in->allow_clear &&
-        stream != NULL && ring_finds_plaintext(c, stream)) {
+        stream != NULL && (set == NULL || !set->allows_clear) && ring_finds_plaintext(c, stream)) {
         session_reply_error(
             call, STATUS_INVALID, NULL,
             "the stream has records from before it was encrypted, which would be in plaintext in the object store: wait until they expire, or pass --allow-clear");

@@ -234,6 +234,32 @@ static bool allows_setting(struct judgment *j, const Weir__ArchiveSettings *in)
            judge_resource(j, ACCESS_TARGET, target);
 }
 
+/* The name "*" stands for the streams that do not exist yet. */
+static bool allows_coverage(struct judgment *j, const Weir__ArchiveControl *in)
+{
+    if (in->ends_all) {
+        return judge_rule(j,
+                          in->accept_loss ? ACCESS_weir_DeleteArchivedRecords
+                                          : ACCESS_weir_ReduceArchive,
+                          access_cluster) &&
+               allows_affecting_all(j);
+    }
+    if (in->settings == NULL || !in->settings->covers_all) {
+        return true;
+    }
+    bool is_allowed = judge_rule(j,
+                                 in->settings->allows_clear ? ACCESS_weir_ArchiveStreamInClear
+                                                            : ACCESS_weir_ArchiveStream,
+                                 access_cluster) &&
+                      allows_affecting(j, "*");
+    size_t count = 0;
+    const struct db_stream *const *streams = watch_streams(j->c->watch, &count);
+    for (size_t i = 0; is_allowed && i < count; i++) {
+        is_allowed = allows_affecting(j, streams[i]->name);
+    }
+    return is_allowed;
+}
+
 static bool allows_on_stream(struct judgment *j, enum access_rule rule, const char *stream)
 {
     return judge_rule(j, rule, access_cluster) && allows_affecting(j, stream);
@@ -243,7 +269,7 @@ bool judge_archive_control(struct judgment *j, const Weir__ArchiveControl *in)
 {
     switch (in->action) {
     case WEIR__ARCHIVE_CONTROL__ACTION__SET:
-        return allows_setting(j, in->settings);
+        return allows_setting(j, in->settings) && allows_coverage(j, in);
     case WEIR__ARCHIVE_CONTROL__ACTION__STREAM_ON:
         return allows_on_stream(
             j, in->allow_clear ? ACCESS_weir_ArchiveStreamInClear : ACCESS_weir_ArchiveStream,

@@ -20,6 +20,24 @@ static inline uint64_t archive_trim_limit(uint64_t commit, uint64_t archived_end
     return ARCHIVE_MUTANT(TRIM_UNARCHIVED) ? commit : min_u64(commit, archived_end);
 }
 
+/* A52: up to where an archived ledger is trimmed. Consumers must be able to free a low disk, also
+ * while the store is away. */
+static inline uint64_t archive_ledger_trim_limit(uint64_t floor, uint64_t archived_end,
+                                                 bool is_disk_low)
+{
+    return is_disk_low || ARCHIVE_MUTANT(LEDGER_TRIMS_UNARCHIVED) ? floor
+                                                                  : min_u64(floor, archived_end);
+}
+
+/* A54: the least append time of a ledger's next batch, once another has stored a transfer at
+ * `arrived_ms`. A cut then never has the deletion without the copy. The time of a clock that is
+ * further ahead than this would spread. */
+static inline uint64_t archive_time_after_transfer(uint64_t now_ms, uint64_t arrived_ms)
+{
+    enum { AHEAD_MS_MAX = 5000 };
+    return arrived_ms > now_ms + AHEAD_MS_MAX || ARCHIVE_MUTANT(GONE_BEFORE_COPY) ? 0 : arrived_ms;
+}
+
 /* A13: whether a worker has to look for a time first. `log_has_older`: the replica's log has a batch
  * from before that time. */
 static inline bool archive_must_seek(uint64_t log_start, bool log_has_older)

@@ -218,7 +218,8 @@ bool archive_row_is_finished(const struct archive_row *row, uint64_t keep_ms)
 
 bool archive_change_needs_clock(const struct archive_row *row, const struct archive_change *change)
 {
-    return change->kind == ARCHIVE_EXPIRE || (change->kind == ARCHIVE_BEGIN && row->chain_ms != 0);
+    return (change->kind == ARCHIVE_EXPIRE && !change->is_floor) ||
+           (change->kind == ARCHIVE_BEGIN && row->chain_ms != 0);
 }
 
 static bool has_expired(uint64_t append_ms, const struct archive_context *context)
@@ -252,8 +253,9 @@ static bool begin(struct archive_row *row, const struct archive_change *change,
 {
     bool is_again = row->chain_ms != 0;
     if (row->state != ARCHIVE_ACTIVE ||
-        (is_again && (change->tip.end <= row->tip.end ||
-                      (row->tip.last_ms != 0 && !has_expired(row->tip.last_ms, context))))) {
+        (is_again &&
+         (change->tip.end <= row->tip.end || (row->tip.last_ms != 0 && !context->is_ledger &&
+                                              !has_expired(row->tip.last_ms, context))))) {
         return false;
     }
     uint64_t chain_ms = max_u64(context->now_ms, row->chain_ms + 1);
@@ -296,7 +298,8 @@ static bool expire(struct archive_row *row, const struct archive_change *change,
 {
     if (row->state != ARCHIVE_ACTIVE || change->first.offset < row->first.offset ||
         change->first.offset > row->tip.end ||
-        (change->first.offset > row->first.offset && !has_expired(change->time_ms, context))) {
+        (change->first.offset > row->first.offset && !change->is_floor &&
+         !has_expired(change->time_ms, context))) {
         return false;
     }
     move_first(row, &change->first);

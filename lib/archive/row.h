@@ -24,6 +24,7 @@ enum {
     ARCHIVE_KEEP_MS_MAX = 7 * 24 * 3600 * 1000,
     ARCHIVE_LOCAL_S = 24 * 3600,
     ARCHIVE_LOCAL_S_MIN = 5,
+    ARCHIVE_LOCAL_S_MAX = 8760 * 3600,
     ARCHIVE_PREFIX_MAX = 512,
 
     ARCHIVE_RETENTION_HOURS_MAX = 87600,
@@ -129,6 +130,7 @@ struct archive_change {
     struct archive_start first;
     uint64_t time_ms, scrub_offset;
     bool is_empty;              /* the shard has no objects */
+    bool is_floor;              /* EXPIRE: the leader needs nothing below `first` (A51) */
     struct archive_range range; /* of RESUME: KEYLESS, from `time_ms` on */
     uint32_t generation;        /* RESUME: the one that the worker has claimed for the line, or 0 */
 };
@@ -139,6 +141,7 @@ struct archive_context {
     uint64_t retention_ms; /* of the shard's stream */
     uint64_t new_lease;    /* above every lease of this line, also of rows that were removed */
     bool repairs_lost;     /* REPAIRED also takes LOST ranges: since command 5 */
+    bool is_ledger;        /* its chain may begin anew at any time (A52) */
 };
 
 /* Applies a worker's change; `changed` is left to the caller. Otherwise the row stays as it is:

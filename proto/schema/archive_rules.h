@@ -9,6 +9,21 @@
 /* As `before` of a RECOVER_SHARD: all records are given up, and the shard starts empty. */
 #define ARCHIVE_BEFORE_ALL UINT64_MAX
 
+/* A50: the stream is not archived, and `archive set --all` asks for it. */
+static inline bool archive_would_cover(const Weir__ArchiveSettings *archive,
+                                       const Weir__StreamAttributes *stream)
+{
+    return archive != NULL && archive->covers_all && stream->archive_local_s == 0 &&
+           !stream->archive_is_off && !stream->lacks_archive &&
+           (stream->encrypted || archive->allows_clear);
+}
+
+/* A retention by size needs brokers that hold all records, since only they count the bytes. */
+static inline bool archive_forbids_size(const Weir__StreamAttributes *stream)
+{
+    return (stream->archive_local_s != 0 && !stream->archive_is_implied) || stream->lacks_archive;
+}
+
 /* For how many hours records must not be deleted. That is more than the stream's retention `hours`
  * while its shortening can be undone. */
 static inline uint32_t archive_kept_hours(const Weir__ArchiveSettings *archive,

@@ -24,6 +24,7 @@ struct archive_block {
 struct archive_log {
     struct archive_tip start;
     uint64_t commit, pending_bytes, seal_end;
+    uint64_t floor; /* nobody needs what is below it; 0: there is no such offset */
     uint32_t generation;
     bool has_tip;
 };

@@ -19,6 +19,7 @@ struct archive_view {
     bool is_restoring; /* some row is BEHIND or RESTORING */
     uint64_t state_ms; /* the store has a state with all changes before this time; 0: not known */
     uint64_t local_ms, retention_ms; /* of the shard's stream */
+    bool is_ledger;                  /* ditto */
     uint32_t next_key;     /* ditto: the first data key that it does not have; 0: not known */
     uint64_t encrypted_ms; /* ditto: since when its current key encrypts; 0: none does */
     uint64_t flush_ms;     /* a state waits for the records from before this time; 0: none does */
@@ -50,6 +51,11 @@ struct archive_tenure {
     uint64_t ranges_hash;          /* of the ranges that it has left */
     bool is_repair_whole;          /* it has looked everywhere */
     struct archive_swept swept;
+    struct archive_floor {
+        uint64_t offset;          /* 0: none waits */
+        uint64_t commit, seen_ms; /* of the log that had it */
+    } floor;
+    uint64_t followed_floor;   /* the last one that first has followed */
     uint64_t replaced_mark_ms; /* of the mark before its last one */
 };
 

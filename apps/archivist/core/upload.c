@@ -66,7 +66,7 @@ static enum status learn_pending_ms(struct archive_job *job)
     return status;
 }
 
-/* Shards are looked at four times within `lag`. */
+/* Shards are looked at four times within `lag`. A floor waits for a piece (A51, A52). */
 static bool piece_is_due(const struct archive_job *job, const struct archive_log *log)
 {
     const struct archive_view *view = &job->view;
@@ -74,6 +74,7 @@ static bool piece_is_due(const struct archive_job *job, const struct archive_log
     uint64_t age_ms = pending_ms != 0 && view->now_ms > pending_ms ? view->now_ms - pending_ms : 0;
     return log->pending_bytes >= archive_piece_room(false) || log->seal_end != 0 ||
            log->generation > job->row.tip.generation ||
+           max_u64(log->floor, job->tenure->floor.commit) > job->row.tip.end ||
            (log->pending_bytes >= ARCHIVE_PIECE_BYTES_MIN &&
             (age_ms >= view->lag_ms * 3 / 4 || job->tenure->safe_ms < view->flush_ms)) ||
            age_ms >= min_u64(PIECE_MS_MAX, min_u64(view->local_ms, view->retention_ms) / 2);
@@ -147,7 +148,9 @@ static enum status meet_log(struct archive_job *job, const struct archive_log *l
             return status == STATUS_OK ? STATUS_MORE : status;
         }
     }
-    if (row->tip.last_ms != 0 && row->tip.last_ms >= job_cutoff_ms(&job->view)) {
+    /* A52: a ledger has dropped only what is below its floor. */
+    if (row->tip.last_ms != 0 && row->tip.last_ms >= job_cutoff_ms(&job->view) &&
+        !job->view.is_ledger) {
         change.kind = ARCHIVE_JUMP;
     }
     if (change.kind == ARCHIVE_JUMP && archive_row_range(row, ARCHIVE_LOST, row->tip.end) == NULL) {
@@ -160,6 +163,17 @@ static enum status meet_log(struct archive_job *job, const struct archive_log *l
     return status == STATUS_OK ? STATUS_MORE : status;
 }
 
+/* Keeps a floor until first has followed it, or a busy log's would never be old enough. */
+static void note_floor(struct archive_job *job, const struct archive_log *log)
+{
+    struct archive_floor *floor = &job->tenure->floor;
+    if (floor->offset == 0 && log->floor > job->row.first.offset && log->floor <= log->commit &&
+        log->floor != job->tenure->followed_floor) {
+        *floor = (struct archive_floor){
+            .offset = log->floor, .commit = log->commit, .seen_ms = job->view.now_ms};
+    }
+}
+
 /* A repair can take over new pieces, but no other change of the row. */
 static enum status look_at_log(struct archive_job *job, bool only_appends)
 {
@@ -170,6 +184,7 @@ static enum status look_at_log(struct archive_job *job, bool only_appends)
         return status;
     }
     job->tenure->pending_bytes = row->tip.is_sealed ? 0 : log.pending_bytes;
+    note_floor(job, &log);
     if (row->tip.is_sealed || (row->chain_ms != 0 && log.has_tip && log.commit == row->tip.end)) {
         job->tenure->safe_ms = job->view.now_ms;
         return STATUS_OK;
@@ -218,7 +233,8 @@ enum status upload_during_repair(struct archive_job *job)
 /* ---- retention ---- */
 
 /* A hole expires with the piece after it, since nobody knows its times. */
-static enum status find_first(struct archive_job *job, uint64_t cutoff, struct archive_start *first)
+static enum status find_first(struct archive_job *job, uint64_t cutoff, uint64_t floor,
+                              struct archive_start *first)
 {
     AUTO(tree_free) struct tree *tree = NULL;
     const struct archive_entry *piece = NULL;
@@ -227,7 +243,7 @@ static enum status find_first(struct archive_job *job, uint64_t cutoff, struct a
     first->ordinal = job->row.first.ordinal;
     first->until_ms = job->row.tip.last_ms;
     while (status == STATUS_OK && (status = tree_find(tree, first->offset, &piece)) == STATUS_OK &&
-           piece->last_ms < cutoff) {
+           (piece->last_ms < cutoff || piece->object.end <= floor)) {
         first->offset = piece->object.end;
         first->ordinal = piece->ordinal_end;
     }
@@ -241,6 +257,14 @@ static enum status find_first(struct archive_job *job, uint64_t cutoff, struct a
     return status == STATUS_MORE ? STATUS_OK : status;
 }
 
+static struct archive_start start_at_tip(const struct archive_row *row)
+{
+    return (struct archive_start){.offset = row->tip.end,
+                                  .bytes = row->tip.bytes,
+                                  .pieces = row->tip.pieces,
+                                  .ordinal = row->tip.ordinal_end};
+}
+
 static enum status expire(struct archive_job *job)
 {
     const struct archive_row *row = &job->row;
@@ -251,20 +275,46 @@ static enum status expire(struct archive_job *job)
     if (!job_has_lease(job)) {
         return job_take(job);
     }
-    struct archive_change change = {.kind = ARCHIVE_EXPIRE,
-                                    .first = {.offset = row->tip.end,
-                                              .bytes = row->tip.bytes,
-                                              .pieces = row->tip.pieces,
-                                              .ordinal = row->tip.ordinal_end},
-                                    .time_ms = row->tip.last_ms};
+    struct archive_change change = {
+        .kind = ARCHIVE_EXPIRE, .first = start_at_tip(row), .time_ms = row->tip.last_ms};
     if (row->tip.last_ms >= cutoff) {
-        enum status status = find_first(job, cutoff, &change.first);
+        enum status status = find_first(job, cutoff, 0, &change.first);
         if (status != STATUS_OK) {
             return status;
         }
         change.time_ms = max_u64(cutoff, 1) - 1;
     }
     return job_change(job, change, none);
+}
+
+/* A51: a ledger's floor follows from a snapshot. A restore that ends before that snapshot needs what is
+ * below the floor, so the snapshot must be in a piece, and a cut must have passed it. */
+static enum status follow_floor(struct archive_job *job)
+{
+    const struct archive_row *row = &job->row;
+    struct archive_tenure *tenure = job->tenure;
+    const struct archive_floor floor = tenure->floor;
+    uint64_t cut_ms =
+        job->view.is_own_log ? min_u64(job->view.cut_ms, job->view.state_ms) : job->view.state_ms;
+    bool is_stored = row->tip.end >= floor.commit && cut_ms > floor.seen_ms;
+    if (floor.offset == 0 || (!is_stored && !ARCHIVE_MUTANT(FLOOR_BEFORE_SNAPSHOT))) {
+        return STATUS_OK;
+    }
+    if (!job_has_lease(job)) {
+        return job_take(job);
+    }
+    struct archive_change change = {
+        .kind = ARCHIVE_EXPIRE, .first = start_at_tip(row), .is_floor = true};
+    enum status status =
+        floor.offset < row->tip.end ? find_first(job, 0, floor.offset, &change.first) : STATUS_OK;
+    if (status == STATUS_OK && change.first.offset > row->first.offset) {
+        status = job_change(job, change, none);
+    }
+    if (status == STATUS_OK) {
+        tenure->followed_floor = floor.offset;
+        tenure->floor = (struct archive_floor){0};
+    }
+    return status;
 }
 
 /* ---- repairs and marks ---- */
@@ -385,8 +435,8 @@ static enum status mark(struct archive_job *job)
 /* A step that fails does not hold up the later ones: a leader may be missing for days. */
 enum status archive_advance(struct archive_job *job)
 {
-    static enum status (*const steps[])(struct archive_job * job) = {repair, expire, mark,
-                                                                     follow_log};
+    static enum status (*const steps[])(struct archive_job * job) = {repair, expire, follow_floor,
+                                                                     mark, follow_log};
     if (job->row.state != ARCHIVE_ACTIVE) {
         return job->row.state == ARCHIVE_DROPPED ? mark(job) : STATUS_OK;
     }

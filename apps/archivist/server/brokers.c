@@ -168,6 +168,7 @@ static enum status tell(void *context, const struct archive_row *row,
                                 .commit = log->commit,
                                 .pending_bytes = log->pending_bytes,
                                 .seal_end = log->seal_end,
+                                .floor = log->floor,
                                 .generation = log->generation,
                                 .has_tip = log->has_tip};
     weir__archive_log__free_unpacked(log, NULL);

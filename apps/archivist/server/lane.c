@@ -129,6 +129,7 @@ bool lane_begin(struct lane *lane, const struct slot *slot, struct archive_job *
         out->row = slot->row;
         out->view.packed_end = slot->packed_end;
         out->view.is_own_log = stream != NULL && stream_is_internal(stream->name);
+        out->view.is_ledger = stream != NULL && stream_is_ledger(stream->name);
         out->view.next_key = stream == NULL ? 0 : stream->next_key;
         out->view.encrypted_ms = stream == NULL ? 0 : stream->encrypted_ms;
         out->view.local_ms = stream == NULL ? UINT64_MAX : stream->local_s * UINT64_C(1000);

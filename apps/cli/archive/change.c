@@ -35,6 +35,20 @@ static uint64_t period(struct values *values, const char *option, uint64_t bare_
     return ms;
 }
 
+static void read_coverage(struct values *values, struct weir_archive_change *change)
+{
+    bool is_all = values_text(values, "--all") != NULL;
+    bool ends_all = values_text(values, "--no-all") != NULL;
+    change->allow_clear = values_text(values, "--allow-clear") != NULL;
+    change->accept_loss = values->program->accept_loss;
+    values_exclusive(values, "--all", "--no-all");
+    values_require(values, is_all || !change->allow_clear, "--allow-clear needs --all");
+    values_require(values, ends_all || !change->accept_loss, "--accept-loss needs --no-all");
+    if (is_all || ends_all) {
+        change->action = is_all ? WEIR_ARCHIVE_SET_ALL : WEIR_ARCHIVE_SET_NOT_ALL;
+    }
+}
+
 int run_archive_set(struct program *program, const char *const *words)
 {
     (void)words;
@@ -50,9 +64,11 @@ int run_archive_set(struct program *program, const char *const *words)
                                          .prefix = location.prefix};
     change.lag_ms = period(&values, "--lag", SECOND_MS, ARCHIVE_LAG_MS_MIN, ARCHIVE_LAG_MS_MAX);
     change.keep_ms = period(&values, "--keep", HOUR_MS, ARCHIVE_KEEP_MS_MIN, ARCHIVE_KEEP_MS_MAX);
+    read_coverage(&values, &change);
     values_require(&values,
-                   change.target != NULL || location.bucket[0] != '\0' ||
-                       location.prefix[0] != '\0' || change.lag_ms != 0 || change.keep_ms != 0,
+                   change.action != WEIR_ARCHIVE_SET || change.target != NULL ||
+                       location.bucket[0] != '\0' || location.prefix[0] != '\0' ||
+                       change.lag_ms != 0 || change.keep_ms != 0,
                    "nothing to set: name a target with --target, or a setting to change");
     int code = values_finish(&values);
     return code != EXIT_CODE_OK ? code : control(program, &change, "set");

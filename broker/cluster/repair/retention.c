@@ -2,6 +2,7 @@
 
 #include "base/minmax.h"
 #include "base/shard_names.h"
+#include "base/stream_name.h"
 #include "base/trace.h"
 #include "broker/stream/shard/archive.h"
 #include "broker/stream/shard/due.h"
@@ -107,27 +108,42 @@ static bool drop_unneeded(struct shard *shard, uint64_t cutoff_ms, uint64_t limi
     return shard_log_read_age(shard->log, cutoff_ms);
 }
 
+/* Nobody needs the records below `floor`. Returns up to where they may be dropped now: an archive
+ * must get them first, or it would have a gap (A7). */
+static uint64_t give_up_below(struct shard *shard, const Weir__StreamAttributes *attributes,
+                              uint64_t floor)
+{
+    if (attributes->archive_local_s == 0) {
+        return floor;
+    }
+    shard_archive_raise_floor(shard, below_seal(shard, min_u64(floor, shard->commit)));
+    return min_u64(floor, shard_archive_limit(shard));
+}
+
 static bool drop_trimmed(struct shard *shard, const Weir__StreamAttributes *attributes)
 {
     uint32_t number = (uint32_t)shard->id;
     uint64_t limit = number < attributes->n_trim_offsets ? attributes->trim_offsets[number] : 0;
     if (limit <= shard->log_start) {
+        shard_archive_raise_floor(shard, limit);
         return false;
     }
     bool is_all = shard_log_records(shard->log, shard->commit, shard->seal_end).end <= limit;
-    return drop_unneeded(shard, attributes->trim_before_ms, is_all ? shard->commit : limit,
-                         "trimmed");
+    limit = give_up_below(shard, attributes, is_all ? shard->commit : limit);
+    return drop_unneeded(shard, attributes->trim_before_ms, limit, "trimmed");
 }
 
 /* No clock is involved, so it needs neither a confirmation nor a pace. */
 static void drop_excess(struct shard *shard, const Weir__StreamAttributes *attributes)
 {
-    if (attributes->retention_mib == 0 || attributes->archive_local_s != 0 ||
-        attributes->lacks_archive) {
+    if (attributes->retention_mib == 0 || archive_forbids_size(attributes)) {
         return;
     }
-    uint64_t offset = shard_log_excess(shard->log, (uint64_t)attributes->retention_mib << 20,
-                                       below_seal(shard, shard->commit));
+    uint64_t bytes = (uint64_t)attributes->retention_mib << 20;
+    uint64_t offset = shard_log_excess(shard->log, bytes, below_seal(shard, shard->commit));
+    if (offset > shard->log_start) {
+        offset = shard_log_excess(shard->log, bytes, give_up_below(shard, attributes, offset));
+    }
     if (offset > shard->log_start) {
         enum status status = shard_retain(shard, offset);
         trace(status == STATUS_OK ? TRACE_DEBUG : TRACE_WARNING, "retention",
@@ -161,7 +177,7 @@ bool retention_run(struct shards *shards, const struct route *route, const struc
             continue;
         }
         bool has_more =
-            local_ms != 0 && wall_ms > local_ms &&
+            local_ms != 0 && wall_ms > local_ms && !stream_is_ledger(stream->name) &&
             drop_unneeded(shard, wall_ms - local_ms, shard_archive_limit(shard), "archived");
         has_more = drop_trimmed(shard, stream->attributes) || has_more;
         if (keep_ms != 0 && wall_ms > keep_ms) {

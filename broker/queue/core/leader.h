@@ -295,6 +295,7 @@ void space_snapshot_now(struct ledger *ledger);
 uint64_t space_kept_since_ms(const struct ledger *ledger);
 /* The lowest offset that replay needs. */
 uint64_t space_kept_from(const struct ledger *ledger);
+uint64_t space_floor(const struct ledger *ledger);
 /* Begins to carry all that is stored below this offset; a snapshot follows. */
 void carry_begin(struct ledger *ledger, uint64_t below);
 uint64_t carry_attend(struct ledger *ledger);

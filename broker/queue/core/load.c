@@ -95,6 +95,11 @@ enum status ledger_load(struct ledger *ledger, uint64_t offset, struct bytes rec
     return ledger->failure.status;
 }
 
+bool ledger_is_whole(const struct ledger *ledger)
+{
+    return ledger->load.knows_all;
+}
+
 enum status ledger_start(struct ledger *ledger, uint64_t now_ms, uint64_t end)
 {
     check_ledger_home(ledger);

@@ -108,6 +108,7 @@ void ledger_stats(const struct ledger *ledger, struct ledger_stats *out)
                                  .memory_bytes = budget_memory_bytes(ledger),
                                  .needed_from = ledger->snapshot.floor,
                                  .kept_from = space_kept_from(ledger),
+                                 .floor = space_floor(ledger),
                                  .carried_bytes = ledger->carried_bytes,
                                  .snapshots = ledger->snapshots,
                                  .snapshot_bytes = ledger->snapshot.bytes};

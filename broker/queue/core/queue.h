@@ -190,6 +190,8 @@ struct ledger *ledger_new(const struct ledger_options *options, const struct led
 /* Applies a record; offsets rise, and may have gaps. Accepts any bytes and calls no hook.
  * CORRUPT, UNSUPPORTED (a newer format), NO_MEMORY: the ledger has failed. */
 NODISCARD enum status ledger_load(struct ledger *ledger, uint64_t offset, struct bytes record);
+/* Whether the load so far knows every part: it began at offset 0, or has met a complete snapshot. */
+bool ledger_is_whole(const struct ledger *ledger);
 /* The log ends at `end`, which is not 0; all of it is committed, and the rows are known.
  * CORRUPT: the load began after offset 0 and met no complete snapshot. */
 NODISCARD enum status ledger_start(struct ledger *ledger, uint64_t now_ms, uint64_t end);
@@ -235,6 +237,8 @@ struct ledger_conditions {
     /* Cluster time when the clock was checked, and the broker's own time then. A confirmation holds
      * only near the first. 0: it holds at any time. */
     uint64_t checked_ms, own_clock_ms;
+    /* What is needed below it is only in the archive, and is carried (A53). 0 without an archive. */
+    uint64_t log_start;
 };
 void ledger_set_conditions(struct ledger *ledger, const struct ledger_conditions *conditions);
 
@@ -346,6 +350,7 @@ struct ledger_stats {
     uint64_t parts, open;
     uint64_t live_bytes, memory_bytes;
     uint64_t needed_from, kept_from; /* offsets: for the last snapshot; for replay, or `end` */
+    uint64_t floor;                  /* nothing below this committed offset is needed (M8) */
     uint64_t carried_bytes, snapshots, snapshot_bytes; /* the last is the newest one's size */
 };
 void ledger_stats(const struct ledger *ledger, struct ledger_stats *out);

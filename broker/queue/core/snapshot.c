@@ -4,6 +4,7 @@
 enum {
     QUIET_INTERVALS = 3600, /* after which any change is worth a snapshot */
     TRIM_INTERVALS = 10,    /* after which one that frees segments is */
+    RETURN_INTERVALS = 30,  /* between passes that carry from the archive */
     PARTS_PER_TURN = 4096,
     LOW_DISK_WASTE_SHARE =
         8,               /* of the live bytes; carrying writes so many for each that it frees */
@@ -185,9 +186,14 @@ static uint64_t bytes_before(const struct ledger *ledger, uint64_t offset)
     return ledger->hooks.bytes_before(ledger->hooks.context, offset);
 }
 
+uint64_t space_floor(const struct ledger *ledger)
+{
+    return min_u64(min_u64(ledger->floor, ledger->commit), space_kept_from(ledger));
+}
+
 static void trim(struct ledger *ledger)
 {
-    uint64_t to = min_u64(min_u64(ledger->floor, ledger->commit), space_kept_from(ledger));
+    uint64_t to = space_floor(ledger);
     if (bytes_before(ledger, to) > 0) {
         ledger->trimmed = max_u64(ledger->trimmed, to);
         ledger->hooks.trim(ledger->hooks.context, to);
@@ -261,6 +267,25 @@ static void consider_carrying(struct ledger *ledger, uint64_t needed)
     carry_begin(ledger, limit);
 }
 
+/* After a restore the last snapshot, and what it refers to, may be only in the archive. A new snapshot
+ * lets the next leader load without the store. Pages of deduplication IDs are not carried, so passes
+ * may be in vain for some minutes. */
+static void plan_return(struct ledger *ledger)
+{
+    const struct ledger_conditions *conditions = &ledger->conditions;
+    uint64_t pause_ms = RETURN_INTERVALS * ledger->options.maintenance_ms;
+    if (ledger->snapshot.floor >= conditions->log_start) {
+        return;
+    }
+    if (ledger->snapshot.begin < conditions->log_start) {
+        ledger->wants_snapshot = true;
+    } else if (ledger->carry == NULL && !conditions->disk_low &&
+               time_after(ledger, ledger->returned_ms, pause_ms) <= ledger->now_ms) {
+        ledger->returned_ms = ledger->now_ms;
+        carry_begin(ledger, conditions->log_start);
+    }
+}
+
 static void plan(struct ledger *ledger)
 {
     const struct ledger_options *options = &ledger->options;
@@ -277,6 +302,7 @@ static void plan(struct ledger *ledger)
     ledger->wants_snapshot = ledger->bytes_since_snapshot > 0 &&
                              time_after(ledger, ledger->snapshot_ms,
                                         intervals * options->maintenance_ms) <= ledger->now_ms;
+    plan_return(ledger);
     if (ledger->carry == NULL) {
         consider_carrying(ledger, needed);
     }

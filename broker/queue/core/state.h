@@ -295,7 +295,7 @@ struct ledger {
     bool wants_snapshot;
     bool has_new_runs;       /* whose bodies may be scattered */
     uint64_t floor, trimmed; /* that of the newest committed snapshot; the last trim */
-    uint64_t snapshot_ms, maintained_ms, snapshots, carried_bytes;
+    uint64_t snapshot_ms, maintained_ms, returned_ms, snapshots, carried_bytes;
 };
 
 static inline bool has_failed(const struct ledger *ledger)

@@ -89,6 +89,10 @@ void calls_on_reply(void *context, struct ledger_call *call, enum status status,
     struct served_call *c = CONTAINER_OF(call, struct served_call, core);
     CHECK(c->state == CALL_SERVED && c->leadership == context);
     c->reply = reply;
+    if (reply != NULL && call->method == LEDGER_SEND && c->leadership->shard != NULL &&
+        c->leadership->is_archived && ((const Weir__QueueSend *)call->request)->source.len > 0) {
+        ((Weir__QueueSendReply *)reply)->appended_ms = c->leadership->shard->last_ms;
+    }
     note_load(c);
     finish(c, status, reason);
 }

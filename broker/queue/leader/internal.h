@@ -6,7 +6,7 @@
  *     survey.c       a load of the whole log, which counts or gives up its damage
  *     calls.c        calls of fronts and of other parts
  *     outbox.c       records become batches of the shard
- *     read.c         records by offset: from the cache, the tail ring or segments
+ *     read.c         records by offset: from the cache, the tail ring, segments or the archive
  *     requests.c     calls to other parts and to the shards of streams
  *     streams.c      reading the streams that queues are over
  *     cursors.c      which of their shards a part reads
@@ -24,14 +24,16 @@
 #include "broker/queue/core/salvage.h"
 #include "broker/queue/leader/cache.h"
 #include "broker/queue/leader/ledgers.h"
+#include "broker/stream/shard/archive.h"
 #include "proto/codec/codec.h"
 
 enum {
     LEDGERS_TICK_MS = 1000,
-    LEDGERS_RETRY_MS = 5,  /* for what ends without an event: a full journal, a missing key */
-    READ_FAILURE_MS = 500, /* a read that failed is not tried again for so long */
-    FETCHES_MAX = 16,      /* reads from the segments of one ledger at a time */
-    PART_LOADS = 16,       /* the busiest parts of a ledger, whose load is reported */
+    LEDGERS_RETRY_MS = 5,    /* for what ends without an event: a full journal, a missing key */
+    READ_FAILURE_MS = 500,   /* a read that failed is not tried again for so long */
+    FETCHES_MAX = 16,        /* reads from the segments of one ledger at a time */
+    ARCHIVE_FETCHES_MAX = 8, /* and from its archive, which may be slow for long */
+    PART_LOADS = 16,         /* the busiest parts of a ledger, whose load is reported */
 };
 
 /* The batch that ends a snapshot is this producer's. Its token is the offset at which the snapshot
@@ -116,6 +118,7 @@ struct leadership {
     struct {
         struct log_read read;
         bool is_reading, has_rolled;
+        bool goes_back; /* the log alone has no complete snapshot, so it begins in the archive */
         uint64_t next, began_us, bytes;
         struct salvage *salvage;
         uint64_t salvaged_end; /* after the snapshot of that */
@@ -127,7 +130,9 @@ struct leadership {
     uint64_t commit; /* that the core knows */
 
     struct cache_log cached;
-    struct fetch fetches[FETCHES_MAX];
+    struct fetch fetches[FETCHES_MAX + ARCHIVE_FETCHES_MAX];
+    struct error archive_failure; /* of the last read from the archive that has failed */
+    uint64_t archive_paused_ms;   /* until then, such reads fail at once */
     uint64_t fetch_count;
     uint64_t damaged_offset, damaged_ms; /* of the last read that was not repaired; 0: none */
     bool retries_read;                   /* the core waits for a read that could not start */
@@ -138,6 +143,7 @@ struct leadership {
 
     struct ledger_replicas replicas;
     struct ledger_conditions conditions;
+    bool is_archived;       /* as of the conditions */
     uint64_t conditions_ms; /* when they are worked out again */
 
     struct stream_part *stream_parts; /* cursors.c: by rising id */
@@ -255,6 +261,9 @@ void outbox_release(struct outbox *outbox);
 
 enum status read_record(void *context, uint64_t offset, struct bytes *out, uint64_t *next);
 bool read_is_hole(const struct shard *shard, uint64_t offset);
+/* As store_read(), but from the archive below the log start (A53). Then `done` may run at once, and
+ * with the statuses of api_read_archived(). */
+NODISCARD enum status read_start(struct leadership *l, struct log_read *read);
 /* Whether it has lately needed a record that is still damaged. */
 bool read_meets_damage(const struct leadership *l);
 /* The stored batch that holds `offset`, if it is in memory; valid until the next append. */

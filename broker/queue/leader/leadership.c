@@ -74,7 +74,11 @@ static uint64_t bytes_before(void *context, uint64_t offset)
 
 static void trim(void *context, uint64_t offset)
 {
-    struct shard *shard = ((struct leadership *)context)->shard;
+    const struct leadership *l = context;
+    struct shard *shard = l->shard;
+    if (shard != NULL && l->is_archived) {
+        offset = shard_archive_ledger_limit(shard, offset, l->conditions.disk_low);
+    }
     uint64_t point = trim_point(shard, offset);
     if (point != 0) {
         status_ignore(shard_retain(shard, point), "the core repeats it");
@@ -186,6 +190,9 @@ void leadership_update_conditions(struct leadership *l)
         c->memory_low = set->memory_bytes > set->options.memory_bytes &&
                         stats.memory_bytes > set->memory_share_bytes;
         c->memory_share_bytes = set->memory_share_bytes;
+        l->is_archived = stream->attributes->archive_local_s != 0;
+        c->log_start = l->is_archived ? l->shard->log_start : 0;
+        shard_archive_raise_floor(l->shard, stats.floor);
     }
     c->congested = l->outbox.blocked != STATUS_OK || l->outbox.pending_bytes > PENDING_BYTES_MAX;
     ledger_set_conditions(l->core, c);

@@ -42,6 +42,9 @@ struct ledgers_options {
     void *context;
     uint64_t (*cluster_ms)(void *context);
     void (*confirm)(void *context, struct api_tip *tip); /* as in struct api_options */
+    /* api_read_archived(). */
+    void (*read_archived)(void *context, const struct shard *shard, struct log_read *read,
+                          struct error *why);
     struct ledger_replicas (*replicas)(void *context, const struct shard *shard);
     struct session *(*controller)(void *context); /* the active one; NULL: there is none */
     void (*schedule)(void *context);              /* call ledgers_turn() in this turn of the loop */

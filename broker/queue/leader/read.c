@@ -1,4 +1,5 @@
-/* A ledger's records by offset: from the cache, else from the tail ring, else from segments.
+/* A ledger's records by offset: from the cache, else from the tail ring, else from segments. What a
+ * restore has left below the log start comes from the archive (docs/internals/archive.md, A53).
  *
  * A read from segments that goes on where an earlier one ended is four times as large. So a backlog
  * is read in large pieces, and a message that lies alone costs little more than its batch. */
@@ -9,6 +10,7 @@ enum {
     FETCH_BYTES_MIN = 2 * 1024,
     FETCH_BYTES_MAX = 512 * 1024,
     FETCH_GROWTH = 4,
+    ARCHIVE_FETCH_BYTES_MIN = 32 * 1024,
     DAMAGE_REPORTED_MS = 2 * 60 * 1000,
     NEAR_OFFSETS = 64, /* records so close to one another are read one after the other */
 };
@@ -81,6 +83,19 @@ enum status read_into_cache(struct ledgers *set, struct cache_log *log, uint64_t
     return STATUS_OK;
 }
 
+enum status read_start(struct leadership *l, struct log_read *read)
+{
+    const struct ledgers_options *options = &l->set->options;
+    read->log = l->shard->log;
+    read->end = l->shard->end;
+    read->owner = l;
+    if (read->offset >= l->shard->log_start) {
+        return store_read(shards_store(options->shards), read);
+    }
+    options->read_archived(options->context, l->shard, read, &l->archive_failure);
+    return STATUS_OK;
+}
+
 static void on_fetched(struct log_read *read)
 {
     struct fetch *fetch = CONTAINER_OF(read, struct fetch, read);
@@ -95,11 +110,14 @@ static void on_fetched(struct log_read *read)
         if (read->status != STATUS_OK && read->status != STATUS_NOT_FOUND) {
             fetch->failed_ms = ledgers_now_ms(l->set);
         }
+        if (read->status == STATUS_UNAVAILABLE) {
+            l->archive_paused_ms = ledgers_now_ms(l->set) + READ_FAILURE_MS;
+        }
         if (read->status == STATUS_CORRUPT) {
             l->damaged_offset = read->offset;
             l->damaged_ms = ledgers_now_ms(l->set);
         }
-        ledger_on_read(l->core);
+        l->retries_read = true; /* not ledger_on_read(): a hook of the core may be running */
         host_wake(l->host);
     }
     buf_release(&read->data);
@@ -114,37 +132,45 @@ static bool is_continued_at(const struct fetch *fetch, uint64_t offset)
 NODISCARD static enum status start_fetch(struct leadership *l, struct fetch *fetch, uint64_t offset)
 {
     struct log_read *read = &fetch->read;
+    bool is_archived = offset < l->shard->log_start;
     if (!is_continued_at(fetch, offset)) {
-        *fetch = (struct fetch){.span = NEAR_OFFSETS, .read.max_bytes = FETCH_BYTES_MIN};
+        *fetch = (struct fetch){.span = NEAR_OFFSETS,
+                                .read.max_bytes =
+                                    is_archived ? ARCHIVE_FETCH_BYTES_MIN : FETCH_BYTES_MIN};
     } else if (read->max_bytes < FETCH_BYTES_MAX) {
         read->max_bytes *= FETCH_GROWTH;
         fetch->span *= FETCH_GROWTH;
     }
-    read->log = l->shard->log;
     read->offset = offset;
-    read->end = l->shard->end;
-    read->no_wait = l->damaged_ms != 0 && read_is_hole(l->shard, offset);
+    read->no_wait = l->damaged_ms != 0 && !is_archived && read_is_hole(l->shard, offset);
     read->done = on_fetched;
-    read->owner = l;
-    enum status status = store_read(shards_store(l->set->options.shards), read);
-    if (status == STATUS_OK) {
-        fetch->is_busy = true;
-        fetch->number = ++l->fetch_count;
-        l->references++;
-    } else if (status == STATUS_NOT_FOUND) {
-        l->retries_read = true; /* it has left the ring and is not in a segment yet */
-    } else {
-        return status;
+    fetch->is_busy = true;
+    fetch->number = ++l->fetch_count;
+    l->references++;
+    enum status status = read_start(l, read);
+    if (status != STATUS_OK) {
+        fetch->is_busy = false;
+        l->references--;
     }
-    return STATUS_MORE;
+    if (status == STATUS_NOT_FOUND) {
+        l->retries_read = true; /* it has left the ring and is not in a segment yet */
+    }
+    return status == STATUS_OK || status == STATUS_NOT_FOUND ? STATUS_MORE : status;
 }
 
 /* MORE, or why this offset has just failed. */
-NODISCARD static enum status fetch_from_segments(struct leadership *l, uint64_t offset)
+NODISCARD static enum status fetch_stored(struct leadership *l, uint64_t offset)
 {
     struct fetch *continued = NULL, *oldest = NULL;
     bool is_coming = false;
-    for (struct fetch *fetch = l->fetches; fetch < l->fetches + FETCHES_MAX; fetch++) {
+    bool is_archived = offset < l->shard->log_start;
+    struct fetch *first = is_archived ? l->fetches + FETCHES_MAX : l->fetches;
+    struct fetch *end = first + (is_archived ? ARCHIVE_FETCHES_MAX : FETCHES_MAX);
+    /* Else reading ahead would replace the failure that a receive is to be told of. */
+    if (is_archived && ledgers_now_ms(l->set) < l->archive_paused_ms) {
+        return STATUS_UNAVAILABLE;
+    }
+    for (struct fetch *fetch = first; fetch < end; fetch++) {
         if (fetch->is_busy) {
             is_coming = is_coming || offset - fetch->read.offset < fetch->span;
         } else if (fetch->failed_ms != 0 && fetch->read.offset == offset &&
@@ -171,16 +197,21 @@ NODISCARD static enum status bring(struct leadership *l, uint64_t offset)
         return STATUS_MORE;
     }
     struct bytes batch;
-    return read_from_memory(l->shard, offset, &batch)
+    return offset >= l->shard->log_start && read_from_memory(l->shard, offset, &batch)
                ? read_into_cache(l->set, &l->cached, offset, batch)
-               : fetch_from_segments(l, offset);
+               : fetch_stored(l, offset);
+}
+
+static uint64_t first_readable(const struct leadership *l, uint64_t offset)
+{
+    return offset >= l->shard->log_start ? l->shard->log_start : shard_first(l->shard);
 }
 
 enum status read_record(void *context, uint64_t offset, struct bytes *out, uint64_t *next)
 {
     struct leadership *l = context;
-    if (l->shard != NULL && (offset < l->shard->log_start || offset >= l->outbox.end)) {
-        *next = max_u64(*next, l->shard->log_start);
+    if (l->shard != NULL && (offset < first_readable(l, offset) || offset >= l->outbox.end)) {
+        *next = max_u64(*next, first_readable(l, offset));
         return STATUS_NOT_FOUND;
     }
     struct cached_record found;

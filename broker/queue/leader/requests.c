@@ -99,6 +99,9 @@ static void on_part_reply(struct outgoing_call *call, const struct leader_reply 
         calls_check_target(l->set, queue_target_of(call->message)) == STATUS_EXPIRED) {
         status = STATUS_EXPIRED;
     }
+    if (message != NULL && call->call.method == RPC_LEDGER_SEND) {
+        shard_follow_transfer(l->shard, ((const Weir__QueueSendReply *)message)->appended_ms);
+    }
     ledger_on_reply(l->core, ledgers_cluster_ms(l->set), call->subject, call->cookie, status,
                     message);
 }

@@ -119,12 +119,13 @@ struct shard *api_shard(struct api *api, struct session_call *call, uint64_t id)
         return NULL;
     }
     const struct route_stream *stream = route_stream(api->options.route, (uint32_t)(id >> 32));
-    bool is_ledger = stream != NULL && stream_is_ledger(stream->name);
-    struct shard *shard = is_ledger ? NULL : shards_find(api->options.shards, id);
+    bool is_hidden = stream != NULL && stream_is_ledger(stream->name) &&
+                     call->method != RPC_ARCHIVE_FETCH && call->method != RPC_ARCHIVE_TELL;
+    struct shard *shard = is_hidden ? NULL : shards_find(api->options.shards, id);
     if (shard != NULL) {
         return shard;
     }
-    if (!is_ledger && route_shard(api->options.route, id) != NULL) {
+    if (!is_hidden && route_shard(api->options.route, id) != NULL) {
         session_reply_error(call, STATUS_NOT_LEADER, leader_name(api, id),
                             "broker-%u has no replica of shard %u of stream %u",
                             api->options.broker, (uint32_t)id, (uint32_t)(id >> 32));

@@ -139,5 +139,14 @@ uint32_t api_loads(struct api *api, bool may_rest, uint64_t *cursor, struct api_
 /* Frees what is kept of shards that have not been reported since a minute before `since_ms`. */
 void api_tidy_loads(struct api *api, uint64_t since_ms);
 
+/* A read below the log start for the broker itself, from a worker (docs/internals/archive.md, A53). It
+ * uses `offset`, `max_bytes` and `done` of `read`, and appends the checked batches as they are stored.
+ * `done` runs once, perhaps before this returns, and with the reason in *why unless the status is OK:
+ *
+ * EXPIRED      the archive begins later
+ * UNAVAILABLE  no worker or no store can serve it now;  NO_MEMORY */
+void api_read_archived(struct api *api, const struct shard *shard, struct log_read *read,
+                       struct error *why);
+
 /* False: the method is not one of the data path; the call is untouched. */
 bool api_called(struct api *api, struct session_call *call);

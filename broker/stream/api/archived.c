@@ -2,6 +2,7 @@
  * like those of a segment (docs/internals/archive.md, A12 and A14). */
 #include <stdlib.h>
 
+#include "base/check.h"
 #include "base/minmax.h"
 #include "broker/stream/api/reply.h"
 
@@ -22,13 +23,13 @@ static bool follows(const struct batch_header *h, const struct batch_header *bef
 }
 
 /* Checks all of `batches`. *taken is what the reader gets of them: the log serves what it has. */
-NODISCARD static enum status take_batches(const struct shard *shard, const struct wish *wish,
-                                          struct bytes batches, struct bytes *taken,
-                                          struct read_result *out, struct error *error)
+NODISCARD static enum status take_batches(uint64_t shard, uint64_t log_start,
+                                          const struct wish *wish, struct bytes batches,
+                                          struct bytes *taken, struct read_result *out,
+                                          struct error *error)
 {
-    uint64_t end = wish->max_records == 0
-                       ? shard->log_start
-                       : min_u64(shard->log_start, wish->offset + wish->max_records);
+    uint64_t end =
+        wish->max_records == 0 ? log_start : min_u64(log_start, wish->offset + wish->max_records);
     struct batch_header h, before = {0};
     size_t at = 0;
     *taken = bytes_of(batches.data, 0);
@@ -41,7 +42,7 @@ NODISCARD static enum status take_batches(const struct shard *shard, const struc
         }
         bool fits = at == 0 ? h.base_offset <= wish->offset && wish->offset < batch_end(&h)
                             : follows(&h, &before);
-        if (!fits || h.shard != shard->id) {
+        if (!fits || h.shard != shard) {
             return error_set(error, STATUS_CORRUPT,
                              "the batch for offset %llu does not belong there", offset);
         }
@@ -52,7 +53,7 @@ NODISCARD static enum status take_batches(const struct shard *shard, const struc
             out->last_ms = h.append_ms;
         } else {
             out->archived.bytes += batch_bytes(&h);
-            bool is_gap = (h.flags & BATCH_CONTROL) != 0 && h.base_offset < shard->log_start;
+            bool is_gap = (h.flags & BATCH_CONTROL) != 0 && h.base_offset < log_start;
             out->archived.gaps += is_gap ? h.count : 0;
         }
         before = h;
@@ -77,7 +78,8 @@ static enum status on_batches(struct worker_read *read, const Weir__ArchiveReadR
         .pieces = &taken,
         .piece_count = 1,
         .archived = {.end = reply->end, .bytes = reply->behind_bytes, .gaps = reply->behind_gaps}};
-    enum status status = take_batches(shard, &p->wish, batches, &taken, &result, error);
+    enum status status =
+        take_batches(shard->id, shard->log_start, &p->wish, batches, &taken, &result, error);
     if (status == STATUS_OK) {
         api_reply_batches(p->api, read->call, shard, &p->wish, &result);
     }
@@ -134,4 +136,64 @@ void api_read_trimmed(struct api *api, struct session_call *call, struct shard *
     } else {
         ask_worker(api, call, shard, wish);
     }
+}
+
+/* ---- for the broker itself ---- */
+
+struct own_read {
+    struct worker_read read;
+    struct log_read *to;
+    struct error *why;
+    uint64_t shard, log_start;
+};
+
+static void on_own_failure(struct worker_read *read, enum status status, const char *why)
+{
+    const struct own_read *p = CONTAINER_OF(read, struct own_read, read);
+    p->to->status = error_set(p->why, status == STATUS_EXPIRED ? status : STATUS_UNAVAILABLE,
+                              "cannot read from the archive: %s", why);
+    p->to->done(p->to);
+}
+
+static enum status on_own_batches(struct worker_read *read, const Weir__ArchiveReadReply *reply,
+                                  struct bytes batches, struct error *error)
+{
+    (void)reply;
+    const struct own_read *p = CONTAINER_OF(read, struct own_read, read);
+    struct bytes taken;
+    struct read_result result = {0};
+    enum status status =
+        take_batches(p->shard, p->log_start, &(struct wish){.offset = p->to->offset}, batches,
+                     &taken, &result, error);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    p->to->status = buf_append(&p->to->data, taken.data, taken.size);
+    p->to->first_base = p->to->offset;
+    p->to->next = result.next_offset;
+    p->to->done(p->to);
+    return STATUS_OK;
+}
+
+void api_read_archived(struct api *api, const struct shard *shard, struct log_read *read,
+                       struct error *why)
+{
+    CHECK(read->offset < shard->log_start);
+    struct own_read *p = malloc(sizeof(*p));
+    if (p == NULL) {
+        read->status = error_set(why, STATUS_NO_MEMORY, "out of memory");
+        read->done(read);
+        return;
+    }
+    *p = (struct own_read){.read = {.on_reply = on_own_batches, .on_failure = on_own_failure},
+                           .to = read,
+                           .why = why,
+                           .shard = shard->id,
+                           .log_start = shard->log_start};
+    Weir__ArchiveRead message = WEIR__ARCHIVE_READ__INIT;
+    message.shard = shard->id;
+    message.offset = read->offset;
+    message.max_bytes = (uint32_t)read->max_bytes;
+    message.log_start = shard->log_start;
+    workers_ask(&api->workers, &p->read, &message);
 }

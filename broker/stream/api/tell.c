@@ -40,6 +40,7 @@ static void answer(struct api *api, struct session_call *call, struct shard *sha
     reply.generation = shard->log_generation;
     reply.seal_end = shard->sealed ? shard->seal_end : 0;
     reply.has_tip = result.has_tip;
+    reply.floor = result.floor;
     uint64_t from = max_u64(tell->tip.end, shard->log_start);
     if (from < shard->commit) {
         reply.pending_bytes = shard_log_bytes_between(shard->log, from, shard->commit, NULL);

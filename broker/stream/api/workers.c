@@ -127,6 +127,8 @@ static void fail(struct worker_read *read, enum status status, const char *why)
         session_reply_error(take_call(read), is_busy ? STATUS_BUSY : STATUS_UNAVAILABLE,
                             is_busy ? "wait-20" : SESSION_HINT_ARCHIVE,
                             "cannot read from the archive: %s", why);
+    } else if (read->on_failure != NULL) {
+        read->on_failure(read, status, why);
     }
 }
 
@@ -186,8 +188,12 @@ static void on_worker_reply(struct session_request *request, const struct sessio
         fail(read, reply->status, reply->error.text);
     } else if (read->call != NULL && has_expired) {
         session_reply_error(take_call(read), STATUS_EXPIRED, NULL, "%s", reply->error.text);
+    } else if (read->on_failure != NULL && has_expired) {
+        read->on_failure(read, STATUS_EXPIRED, reply->error.text);
     } else if (read->call != NULL || (read->is_background && !read->workers->is_closing)) {
         take_reply(read, reply);
+    } else if (read->on_failure != NULL) {
+        read->on_failure(read, STATUS_CLOSING, "the broker is stopping");
     }
     free(read);
 }

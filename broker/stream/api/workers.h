@@ -30,6 +30,8 @@ struct worker_read {
      * somebody else will do that. On an error *error says what is wrong with the reply. */
     enum status (*on_reply)(struct worker_read *read, const Weir__ArchiveReadReply *reply,
                             struct bytes batches, struct error *error);
+    /* Of one in the background: it has ended without a reply that was taken. May be NULL. */
+    void (*on_failure)(struct worker_read *read, enum status status, const char *why);
 
     /* Private. */
     struct workers *workers;

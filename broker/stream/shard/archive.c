@@ -37,6 +37,29 @@ uint64_t shard_archive_limit(const struct shard *shard)
     return archive_trim_limit(shard->commit, archive != NULL ? archive->end : 0);
 }
 
+uint64_t shard_archive_ledger_limit(const struct shard *shard, uint64_t floor, bool is_disk_low)
+{
+    return archive_ledger_trim_limit(floor, shard_archive_limit(shard), is_disk_low);
+}
+
+bool shard_archive_is_told(const struct shard *shard)
+{
+    return archive_told(shard) != NULL;
+}
+
+void shard_archive_raise_floor(struct shard *shard, uint64_t offset)
+{
+    if (shard->archive != NULL) {
+        shard->archive->floor = max_u64(shard->archive->floor, offset);
+    }
+}
+
+void shard_follow_transfer(struct shard *shard, uint64_t arrived_ms)
+{
+    uint64_t wall_ms = shard->set->hooks.wall_ms(shard->set->hooks.context);
+    shard->last_ms = max_u64(shard->last_ms, archive_time_after_transfer(wall_ms, arrived_ms));
+}
+
 uint64_t shard_first(const struct shard *shard)
 {
     if (shard->log_start == 0 || shard_retention(shard).local_s == 0) {
@@ -74,7 +97,7 @@ void shard_archive_refresh(struct shard *shard)
     if (shard->archive == NULL || shard->set->out || shard->set->closing) {
         return;
     }
-    uint64_t copy_start = find_copy_start(shard);
+    uint64_t copy_start = shard_retention(shard).is_implied ? 0 : find_copy_start(shard);
     if (copy_start != shard->archive->copy_start) {
         shard_input(shard, REPLICA_ARCHIVED)->offset = copy_start;
         if (shard_step(shard, NULL) == STATUS_OK) {
@@ -223,6 +246,7 @@ enum status shard_archive_tell(struct shard *shard, const struct shard_tell *tel
     }
     enum status status = check_tip(shard, &tell->tip);
     out->has_tip = status == STATUS_OK;
+    out->floor = shard->archive->floor;
     bool has_start = find_start(shard, &out->start);
     if (!out->has_tip && (status != STATUS_NOT_FOUND || !has_start)) {
         return STATUS_CORRUPT;

@@ -16,6 +16,7 @@ struct shard_tell {
 struct shard_tell_result {
     struct log_point start; /* where the log begins; only its end if has_tip and that is damaged */
     bool has_tip;           /* it is committed here, or the log begins there */
+    uint64_t floor;         /* shard_archive_raise_floor() */
 };
 
 /* May block for a disk read when the tip or the log start is new.
@@ -27,6 +28,18 @@ NODISCARD enum status shard_archive_tell(struct shard *shard, const struct shard
 
 /* Up to where records may be dropped that are within their retention (A7). */
 uint64_t shard_archive_limit(const struct shard *shard);
+/* The same for an archived ledger that needs nothing below `floor` (A52). */
+uint64_t shard_archive_ledger_limit(const struct shard *shard, uint64_t floor, bool is_disk_low);
+
+/* Whether a worker has told this leader where the archive begins and ends. */
+bool shard_archive_is_told(const struct shard *shard);
+
+/* A51: nobody needs the records below this committed offset, whatever their age. Workers learn that,
+ * and let first follow. It is forgotten at a step-down, and while no worker has called. */
+void shard_archive_raise_floor(struct shard *shard, uint64_t offset);
+
+/* A54: what is appended from now on depends on a batch of another shard with this append time. */
+void shard_follow_transfer(struct shard *shard, uint64_t arrived_ms);
 
 /* Tells the core where new replicas begin (A9), after the metadata or the segments have changed. */
 void shard_archive_refresh(struct shard *shard);

@@ -46,6 +46,7 @@ struct shard_archive {
     uint64_t *gaps;                     /* ascending and disjoint */
     size_t gap_values;
     uint64_t copy_start;      /* what the core was told last */
+    uint64_t floor;           /* shard_archive_raise_floor() */
     struct log_point checked; /* the newest tip that the log was found to have */
     struct log_point start;   /* the log start's point, as it was read last */
     struct {

@@ -53,6 +53,7 @@ struct shard_retention {
     uint32_t local_s;  /* it is archived, and brokers keep records for so long; 0: it is not */
     uint64_t since_ms; /* when archiving was switched on */
     bool is_unknown;   /* it may have an archive that the metadata lack */
+    bool is_implied;   /* it is archived, but replicas hold all that they would without (A50) */
 };
 
 struct shards_hooks {

@@ -28,6 +28,11 @@ enum weir_archive_action {
     WEIR_ARCHIVE_ADOPT,             /* a restored cluster may delete its predecessors' objects */
     WEIR_ARCHIVE_ALLOW_FEWER_ZONES, /* for the shards that are being restored */
     WEIR_ARCHIVE_REINITIALIZE,      /* accept_loss: workers go on although the store is empty */
+    /* As SET. Also archives all streams, queues and topics, those created later included; without
+     * allow_clear only the encrypted ones. STREAM_OFF excepts a stream. */
+    WEIR_ARCHIVE_SET_ALL,
+    /* As SET, with accept_loss. Switches off all that SET_ALL has switched on. */
+    WEIR_ARCHIVE_SET_NOT_ALL,
 };
 
 struct weir_archive_change {

@@ -6,6 +6,7 @@
 
 #include "base/cleanup.h"
 #include "base/minmax.h"
+#include "base/stream_name.h"
 #include "controller/state/command/attributes.h"
 #include "lib/archive/wire.h"
 #include "proto/schema/command_version.h"
@@ -28,6 +29,7 @@ static struct archive_context context_of(struct db *db, const Weir__ArchiveSetti
     (void)db_stream_get(db, (uint32_t)(change->shard >> 32), &stream);
     bool raises_lease = change->kind == ARCHIVE_TAKE || change->kind == ARCHIVE_MARK;
     return (struct archive_context){
+        .is_ledger = stream_is_ledger(stream.name),
         .line = archive->line,
         .now_ms = db_meta(db)->time_ms,
         .keep_ms = archive->keep_ms,
@@ -124,6 +126,10 @@ static void change_row(struct db *db, Weir__ClusterSettings *settings,
     if (row.chain_ms != before.chain_ms) {
         db_changes(db)->for_archive = true;
     }
+    if (change.kind == ARCHIVE_BEGIN && before.chain_ms != 0 && context.is_ledger) {
+        db_event_of_shard(db, DB_TOPIC_QUEUE, row.shard, 0,
+                          "archive: it began anew, since a low disk could not wait for the store");
+    }
     if (change.kind == ARCHIVE_DAMAGE) {
         note_damage(db, &before, &change.range);
     } else if (change.kind == ARCHIVE_ADOPT) {
@@ -150,6 +156,8 @@ void command_archive(struct db *db, const Weir__Command *command, struct db_resu
         archive_control(db, in->control, result);
     } else if (in->change != NULL) {
         change_row(db, settings, in->change, result);
+    } else if (in->n_covered > 0) {
+        archive_cover_checked(db, settings->archive, in);
     } else if (in->n_resumed > 0) {
         archive_resumed(db, in, result);
     } else if (in->line != 0 && settings->archive != NULL && settings->archive->line == 0) {

@@ -12,16 +12,38 @@ void archive_control(struct db *db, const Weir__ArchiveControl *in, struct db_re
 /* Whether that target is the archive's. */
 bool archive_uses_target(struct db *db, const char *name);
 
+/* ---- archive_cover.c: ArchiveSettings.covers_all (A50) ---- */
+
+/* After a new stream's attributes and shards are stored. */
+void archive_cover_new(struct db *db, uint32_t stream);
+/* Takes all streams of which it is certain that the store may have their records. */
+void archive_cover_all(struct db *db, const Weir__ArchiveSettings *archive);
+/* Takes those that the active controller has checked. `archive` may be NULL. */
+void archive_cover_checked(struct db *db, const Weir__ArchiveSettings *archive,
+                           const Weir__CmdArchive *in);
+/* Switches archiving off wherever it is only implied. False: refused, and nothing has changed. */
+bool archive_uncover_all(struct db *db, const Weir__ArchiveSettings *archive, bool accepts_loss,
+                         struct db_result *result);
+/* A11 for a stream whose archiving is implied: whether brokers hold all that it needs. */
+bool archive_implied_is_local(struct db *db, const Weir__ArchiveSettings *archive,
+                              const struct db_stream *stream, const Weir__StreamAttributes *a);
+
 /* ---- archive_rows.c ---- */
 
 /* A zeroed row for the shard, with its parents. */
 struct archive_row archive_new_row(const struct db_shard *shard);
 /* Gives the shard an empty archive. */
 void archive_start_shard(struct db *db, const struct db_shard *shard, uint64_t since_ms);
+/* The same for all of a stream's. Sets archive_since_ms, and leaves it to the caller to store `a`. */
+void archive_start_stream(struct db *db, uint32_t stream, Weir__StreamAttributes *a);
+/* Switches archiving off, stores `a`, and shortens a retention that only archived streams may have. */
+void archive_stop_stream(struct db *db, struct db_stream *stream, Weir__StreamAttributes *a);
 /* The stream's archive_since_ms; 0: it is not archived. */
 uint64_t archive_stream_since_ms(struct db *db, uint32_t stream);
-/* A9, A21: a replica of the shard may begin at the archived end. */
+/* A9: a new replica of the shard may begin at the archived end. */
 void archive_note_new_replica(struct db *db, uint64_t shard);
+/* A21: so may its leader, also if archiving is implied. */
+void archive_note_recovery(struct db *db, uint64_t shard);
 /* A17: the shard's objects are to be deleted. */
 void archive_drop_shard(struct db *db, uint64_t shard);
 /* Drops the row, or removes it if it only served a restore. `row` is the row afterwards; its

@@ -12,7 +12,7 @@
 #include "proto/schema/command_version.h"
 #include "proto/schema/queue_keys.h"
 
-enum { BUCKET_MAX = 255, LOCAL_S_MAX = COMMAND_RETENTION_HOURS_MAX * 3600 };
+enum { BUCKET_MAX = 255 };
 
 struct request {
     struct db *db;
@@ -108,8 +108,11 @@ static bool is_in_use(struct request *r, const char *what)
     if (rows > dropped) {
         command_refuse(r->result, STATUS_IN_USE,
                        "%s while it holds %" PRIu64 " shards: switch archiving off for their "
-                       "streams first (weirctl archive status lists them)",
-                       what, rows - dropped);
+                       "streams first (%s)",
+                       what, rows - dropped,
+                       r->settings->archive != NULL && r->settings->archive->covers_all
+                           ? "weirctl archive set --no-all"
+                           : "weirctl archive status lists them");
     } else if (rows > 0) {
         command_refuse(r->result, STATUS_IN_USE,
                        "%s before weir-archivist has deleted the objects of %" PRIu64
@@ -147,6 +150,27 @@ static void forget_final_shortenings(struct db *db, uint64_t keep_ms)
     }
 }
 
+/* False: refused, and nothing has changed. */
+static bool set_coverage(struct request *r, const Weir__ArchiveSettings *in,
+                         Weir__ArchiveSettings *next)
+{
+    if (r->in->ends_all && next->covers_all) {
+        if (!archive_uncover_all(r->db, next, r->in->accept_loss, r->result)) {
+            return false;
+        }
+        next->covers_all = next->allows_clear = false;
+        db_event(r->db, DB_TOPIC_SETTING, "",
+                 "archive: it has only the streams that were named, and no queues or topics");
+    } else if (!r->in->ends_all && in->covers_all &&
+               (!next->covers_all || (in->allows_clear && !next->allows_clear))) {
+        next->covers_all = true;
+        next->allows_clear = in->allows_clear;
+        db_event(r->db, DB_TOPIC_SETTING, "", "archive: it has all streams, queues and topics%s",
+                 next->allows_clear ? ", also in plaintext" : " that are encrypted");
+    }
+    return true;
+}
+
 static void set(struct request *r)
 {
     static const Weir__ArchiveSettings none = WEIR__ARCHIVE_SETTINGS__INIT;
@@ -170,7 +194,8 @@ static void set(struct request *r)
                    strcmp(next.prefix, old->prefix) != 0;
     bool moves = differs && !may_use_copy(r, old);
     if (!settings_are_good(r, &next) ||
-        (moves && is_in_use(r, "the archive's target, bucket and prefix cannot change"))) {
+        (moves && is_in_use(r, "the archive's target, bucket and prefix cannot change")) ||
+        !set_coverage(r, in, &next)) {
         return;
     }
     if (old->n_old_lines > 0 && r->settings->command_version >= COMMAND_VERSION_5) {
@@ -187,6 +212,9 @@ static void set(struct request *r)
     Weir__ClusterSettings settings = *r->settings;
     settings.archive = &next;
     db_settings_put(r->db, &settings);
+    if (in->covers_all && next.covers_all) {
+        archive_cover_all(r->db, &next);
+    }
     db_event(r->db, DB_TOPIC_SETTING, "",
              "archive: target %.60s, bucket '%.60s', prefix '%.60s', lag %" PRIu64
              " s, keep %" PRIu64 " s",
@@ -245,12 +273,17 @@ static void reinitialize(struct request *r)
 static bool find_stream(struct request *r)
 {
     const char *name = r->in->stream;
-    if (stream_is_hidden(name)) {
+    bool skips_damage = r->in->action == WEIR__ARCHIVE_CONTROL__ACTION__SKIP &&
+                        r->settings->command_version >= COMMAND_VERSION_8;
+    if (stream_is_hidden(name) && !skips_damage) {
         command_refuse(r->result, STATUS_INVALID,
-                       "the streams that hold queues and topics cannot be archived");
+                       "the streams that hold queues and topics cannot be archived%s",
+                       r->settings->command_version >= COMMAND_VERSION_8
+                           ? " one by one: see weirctl archive set --all"
+                           : "");
         return false;
     }
-    if (!command_name_is_good(name, r->result)) {
+    if (!stream_is_hidden(name) && !command_name_is_good(name, r->result)) {
         return false;
     }
     if (!db_stream_find(r->db, name, &r->stream) || r->stream.state == DB_STREAM_DELETING) {
@@ -262,14 +295,6 @@ static bool find_stream(struct request *r)
         r->result->status = STATUS_NO_MEMORY;
     }
     return r->attributes != NULL;
-}
-
-static void start_shard(const struct db_shard *shard, void *context)
-{
-    const struct request *r = context;
-    if (shard->phase != DB_SHARD_DELETED) {
-        archive_start_shard(r->db, shard, r->attributes->archive_since_ms);
-    }
 }
 
 static uint64_t time_before(struct db *db, uint64_t seconds)
@@ -291,7 +316,10 @@ static void stream_on(struct request *r)
         refuse_lacking(r);
         return;
     }
-    if (a->retention_mib != 0) {
+    /* Without --local, a stream that covers_all would take stays, or is again, one of those. */
+    bool is_implied = r->settings->archive->covers_all && r->in->local_s == 0 &&
+                      (a->archive_local_s == 0 || a->archive_is_implied);
+    if (a->retention_mib != 0 && !is_implied) {
         command_refuse(r->result, STATUS_INVALID,
                        "stream %s is retained by size, which would delete records before they are "
                        "archived: weirctl stream retention-size %s none",
@@ -300,14 +328,16 @@ static void stream_on(struct request *r)
     }
     bool is_new = a->archive_local_s == 0;
     uint32_t local_s = r->in->local_s != 0 ? r->in->local_s
+                       : is_implied        ? ARCHIVE_LOCAL_S_MAX
                        : is_new            ? ARCHIVE_LOCAL_S
                                            : a->archive_local_s;
-    if (local_s < ARCHIVE_LOCAL_S_MIN || local_s > LOCAL_S_MAX) {
+    if (local_s < ARCHIVE_LOCAL_S_MIN || local_s > ARCHIVE_LOCAL_S_MAX) {
         command_refuse(r->result, STATUS_INVALID, "--local must be between %d seconds and %d hours",
                        ARCHIVE_LOCAL_S_MIN, COMMAND_RETENTION_HOURS_MAX);
         return;
     }
-    if (is_new && !a->encrypted && !r->in->allow_clear) {
+    bool allows_clear = r->in->allow_clear || r->settings->archive->allows_clear;
+    if (is_new && !a->encrypted && !allows_clear) {
         command_refuse(r->result, STATUS_INVALID,
                        "stream %s is not encrypted, so its records would be in plaintext in the "
                        "object store: encrypt it first, or pass --allow-clear",
@@ -316,10 +346,11 @@ static void stream_on(struct request *r)
     }
     Weir__StreamAttributes__Plaintext before = a->archive_plaintext;
     if ((is_new || r->in->allow_clear) && command_has_reached(r->db, COMMAND_VERSION_5)) {
-        a->archive_plaintext = r->in->allow_clear ? WEIR__STREAM_ATTRIBUTES__PLAINTEXT__ALLOWED
-                                                  : WEIR__STREAM_ATTRIBUTES__PLAINTEXT__REFUSED;
+        a->archive_plaintext = allows_clear ? WEIR__STREAM_ATTRIBUTES__PLAINTEXT__ALLOWED
+                                            : WEIR__STREAM_ATTRIBUTES__PLAINTEXT__REFUSED;
     }
-    if ((local_s == a->archive_local_s && before == a->archive_plaintext) ||
+    if ((local_s == a->archive_local_s && before == a->archive_plaintext &&
+         is_implied == a->archive_is_implied) ||
         (is_new && archive_holds_stream(r->db, r->stream.id, r->result))) {
         return;
     }
@@ -327,10 +358,10 @@ static void stream_on(struct request *r)
         a->archive_held_ms = max_u64(a->archive_held_ms, time_before(r->db, a->archive_local_s));
     }
     a->archive_local_s = local_s;
+    a->archive_is_implied = is_implied;
+    a->archive_is_off = false;
     if (is_new) {
-        a->archive_since_ms =
-            max_u64(db_meta(r->db)->time_ms, db_archive_since_ms(r->db, r->stream.id) + 1);
-        db_shard_each(r->db, r->stream.id, start_shard, r);
+        archive_start_stream(r->db, r->stream.id, a);
     }
     db_attributes_put(r->db, r->stream.id, a);
     db_event(r->db, DB_TOPIC_STREAM, r->stream.name,
@@ -338,14 +369,13 @@ static void stream_on(struct request *r)
              a->encrypted ? "" : " in plaintext", local_s);
 }
 
-static void drop_shard(const struct db_shard *shard, void *context)
-{
-    archive_drop_shard(context, shard->id);
-}
-
 /* A11. False, and refused: some records within the retention may be only in the store. */
 static bool brokers_hold_all(struct request *r)
 {
+    if (r->attributes->archive_is_implied &&
+        archive_implied_is_local(r->db, r->settings->archive, &r->stream, r->attributes)) {
+        return true;
+    }
     uint64_t retention_s = (uint64_t)r->stream.retention_hours * 3600;
     uint64_t held_ms = max_u64(r->attributes->archive_held_ms, r->settings->archive->restored_ms);
     uint64_t needed_ms = time_before(r->db, retention_s);
@@ -371,23 +401,16 @@ static void stream_off(struct request *r)
         refuse_lacking(r);
         return;
     }
-    if ((a->archive_local_s == 0 && !a->lacks_archive) ||
-        archive_holds_stream(r->db, r->stream.id, r->result) ||
-        (!r->in->accept_loss && !brokers_hold_all(r))) {
+    bool is_archived = a->archive_local_s != 0 || a->lacks_archive;
+    if (is_archived && (archive_holds_stream(r->db, r->stream.id, r->result) ||
+                        (!r->in->accept_loss && !brokers_hold_all(r)))) {
         return;
     }
-    a->lacks_archive = false;
-    a->archive_local_s = a->archive_former_hours = 0;
-    a->archive_since_ms = a->archive_held_ms = 0;
-    db_attributes_put(r->db, r->stream.id, a);
-    db_shard_each(r->db, r->stream.id, drop_shard, r->db);
-    db_event(r->db, DB_TOPIC_STREAM, r->stream.name,
-             "is not archived any more: only the records that brokers hold remain");
-    if (r->stream.retention_hours > COMMAND_RETENTION_HOURS_MAX && a->kafka == NULL) {
-        r->stream.retention_hours = COMMAND_RETENTION_HOURS_MAX;
-        db_stream_put(r->db, &r->stream);
-        db_event(r->db, DB_TOPIC_STREAM, r->stream.name, "keeps records for %d days",
-                 COMMAND_RETENTION_HOURS_MAX / 24);
+    a->archive_is_off = r->settings->archive != NULL && r->settings->archive->covers_all;
+    if (is_archived) {
+        archive_stop_stream(r->db, &r->stream, a);
+    } else if (a->archive_is_off) {
+        db_attributes_put(r->db, r->stream.id, a);
     }
 }
 

@@ -116,7 +116,7 @@ bool archive_recover(struct db *db, struct db_shard *shard, struct db_result *re
         db_resume_put(db, &resume, &point);
     }
     db_archive_put(db, &row);
-    archive_note_new_replica(db, shard->id);
+    archive_note_recovery(db, shard->id);
     return true;
 }
 

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 
 #include "base/cleanup.h"
+#include "base/minmax.h"
+#include "base/stream_name.h"
 #include "controller/state/command/archive.h"
 #include "controller/state/command/attributes.h"
 
@@ -28,6 +30,50 @@ void archive_start_shard(struct db *db, const struct db_shard *shard, uint64_t s
     db_archive_put(db, &row);
 }
 
+struct starting {
+    struct db *db;
+    uint64_t since_ms;
+};
+
+static void start_living_shard(const struct db_shard *shard, void *context)
+{
+    const struct starting *starting = context;
+    if (shard->phase != DB_SHARD_DELETED) {
+        archive_start_shard(starting->db, shard, starting->since_ms);
+    }
+}
+
+void archive_start_stream(struct db *db, uint32_t stream, Weir__StreamAttributes *a)
+{
+    a->archive_since_ms = max_u64(db_meta(db)->time_ms, db_archive_since_ms(db, stream) + 1);
+    db_shard_each(db, stream, start_living_shard, &(struct starting){db, a->archive_since_ms});
+}
+
+static void stop_shard(const struct db_shard *shard, void *context)
+{
+    archive_drop_shard(context, shard->id);
+}
+
+void archive_stop_stream(struct db *db, struct db_stream *stream, Weir__StreamAttributes *a)
+{
+    if (!a->archive_is_implied || a->archive_is_off) {
+        db_event(db, DB_TOPIC_STREAM, stream->name,
+                 "is not archived any more: only the records that brokers hold remain");
+    }
+    a->lacks_archive = a->archive_is_implied = false;
+    a->archive_local_s = a->archive_former_hours = 0;
+    a->archive_since_ms = a->archive_held_ms = 0;
+    db_attributes_put(db, stream->id, a);
+    db_shard_each(db, stream->id, stop_shard, db);
+    if (stream->retention_hours > COMMAND_RETENTION_HOURS_MAX && a->kafka == NULL &&
+        !stream_is_hidden(stream->name)) {
+        stream->retention_hours = COMMAND_RETENTION_HOURS_MAX;
+        db_stream_put(db, stream);
+        db_event(db, DB_TOPIC_STREAM, stream->name, "keeps records for %d days",
+                 COMMAND_RETENTION_HOURS_MAX / 24);
+    }
+}
+
 uint64_t archive_stream_since_ms(struct db *db, uint32_t stream)
 {
     if (db_archive_totals(db)->rows == 0) {
@@ -37,7 +83,7 @@ uint64_t archive_stream_since_ms(struct db *db, uint32_t stream)
     return attributes == NULL ? 0 : attributes->archive_since_ms;
 }
 
-void archive_note_new_replica(struct db *db, uint64_t shard)
+static void note_late_start(struct db *db, uint64_t shard, bool is_recovery)
 {
     struct archive_row row;
     if (!db_archive_get(db, shard, &row) || row.state == ARCHIVE_DROPPED || row.tip.pieces == 0) {
@@ -47,10 +93,21 @@ void archive_note_new_replica(struct db *db, uint64_t shard)
     AUTO(attributes_free) Weir__StreamAttributes *attributes = db_attributes_get(db, stream);
     if (attributes == NULL) {
         db_abort(db, STATUS_NO_MEMORY, "out of memory");
-    } else if (attributes->archive_held_ms <= row.tip.last_ms) {
+    } else if (attributes->archive_held_ms <= row.tip.last_ms &&
+               (is_recovery || !attributes->archive_is_implied)) {
         attributes->archive_held_ms = row.tip.last_ms + 1;
         db_attributes_put(db, stream, attributes);
     }
+}
+
+void archive_note_new_replica(struct db *db, uint64_t shard)
+{
+    note_late_start(db, shard, false);
+}
+
+void archive_note_recovery(struct db *db, uint64_t shard)
+{
+    note_late_start(db, shard, true);
 }
 
 void archive_retire_row(struct db *db, struct archive_row *row)

@@ -116,7 +116,7 @@ static void raise_run(const struct db_application *application, void *context)
 
 void archive_save_stream(struct db *db, const struct db_stream *stream)
 {
-    if (archive_stream_since_ms(db, stream->id) == 0 ||
+    if (archive_stream_since_ms(db, stream->id) == 0 || stream_is_hidden(stream->name) ||
         !command_has_reached(db, COMMAND_VERSION_5)) {
         return;
     }
@@ -216,6 +216,13 @@ bool archive_plan(struct db *db, const Weir__ArchiveControl *in, uint64_t now_ms
     *out = (struct archive_plan){0};
     if (empty_shard_is_requested(in)) {
         return empty_shard_plan(db, in, out, result);
+    }
+    struct db_stream hidden;
+    if (stream_is_hidden(in->stream) &&
+        in->action == WEIR__ARCHIVE_CONTROL__ACTION__RECOVER_SHARD &&
+        db_stream_find(db, in->stream, &hidden) && archive_stream_since_ms(db, hidden.id) != 0) {
+        plan_shard(db, in, out, result);
+        return result->status == STATUS_OK;
     }
     if (stream_is_hidden(in->stream)) {
         command_refuse(result, STATUS_INVALID, "queues and topics are not archived: see weirctl %s",

@@ -4,6 +4,7 @@
 #include "base/cleanup.h"
 #include "base/results_stream.h"
 #include "base/stream_name.h"
+#include "controller/state/command/archive.h"
 #include "controller/state/command/kafka_topic.h"
 #include "controller/state/command/place.h"
 #include "controller/state/command/stream_control.h"
@@ -265,5 +266,6 @@ void command_create_stream(struct db *db, const Weir__Command *command, struct d
         place_shard(db, &alive, &choices[s], &shard);
     }
     place_loads(db, &alive);
+    archive_cover_new(db, stream.id);
     command_answer_stream(db, result, &stream);
 }

@@ -143,6 +143,52 @@ static void use_stream_id(struct db *db, uint32_t id)
     }
 }
 
+/* Whether the stream has objects at a place that these settings do not name. */
+static bool lacks_archive(const Weir__ArchiveSettings *known, const Weir__EscrowStream *in)
+{
+    const Weir__ArchiveSettings *place = in->archive;
+    if (in->info->attributes->archive_since_ms == 0) {
+        return in->info->attributes->lacks_archive; /* since an earlier restore */
+    }
+    return known == NULL || (place != NULL && (strcmp(place->target, known->target) != 0 ||
+                                               strcmp(place->bucket, known->bucket) != 0 ||
+                                               strcmp(place->prefix, known->prefix) != 0));
+}
+
+/* The backup's rows stay where they are of the copy's archive. */
+static void follow_hidden_archive(const struct db_shard *shard, void *db)
+{
+    AUTO(attributes_free)
+    Weir__StreamAttributes *attributes = db_attributes_get(db, (uint32_t)(shard->id >> 32));
+    struct archive_row row;
+    if (attributes == NULL) {
+        db_abort(db, STATUS_NO_MEMORY, "out of memory");
+    } else if (attributes->archive_since_ms == 0) {
+        if (db_archive_get(db, shard->id, &row) && row.since_ms != 0) {
+            archive_drop_shard(db, shard->id);
+        }
+    } else if (shard->phase != DB_SHARD_DELETED &&
+               (!db_archive_get(db, shard->id, &row) || row.state == ARCHIVE_DROPPED ||
+                row.since_ms != attributes->archive_since_ms)) {
+        restore_archive_row(db, shard->id);
+    }
+}
+
+/* Brokers hold all of a hidden stream unless it was restored, so it can do without an archive that
+ * the backup does not know. */
+static void restore_hidden_attributes(struct db *db, const Weir__EscrowStream *in)
+{
+    AUTO(settings_free) Weir__ClusterSettings *settings = db_settings_get(db);
+    CHECK(settings != NULL); /* going on without them would make controllers differ */
+    Weir__StreamAttributes attributes = *in->info->attributes;
+    if (lacks_archive(settings->archive, in)) {
+        attributes.archive_since_ms = attributes.archive_held_ms = attributes.archive_local_s = 0;
+        attributes.archive_is_implied = false;
+    }
+    db_attributes_put(db, in->info->id, &attributes);
+    db_shard_each(db, in->info->id, follow_hidden_archive, db);
+}
+
 static void restore_hidden(struct queue_change *c, const Weir__EscrowStream *in)
 {
     const Weir__StreamInfo *info = in->info;
@@ -163,7 +209,7 @@ static void restore_hidden(struct queue_change *c, const Weir__EscrowStream *in)
     }
     use_stream_id(c->db, stream.id);
     db_stream_put(c->db, &stream);
-    db_attributes_put(c->db, stream.id, info->attributes);
+    restore_hidden_attributes(c->db, in);
     db_reshard_delete(c->db, stream.id);
     if (in->is_resharding) {
         db_reshard_put(c->db, stream.id, in->reshard_target);
@@ -203,18 +249,6 @@ static void rearchive_shard(const struct db_shard *shard, void *db)
     }
 }
 
-/* Whether the stream has objects at a place that these settings do not name. */
-static bool lacks_archive(const Weir__ArchiveSettings *known, const Weir__EscrowStream *in)
-{
-    const Weir__ArchiveSettings *place = in->archive;
-    if (in->info->attributes->archive_since_ms == 0) {
-        return in->info->attributes->lacks_archive; /* since an earlier restore */
-    }
-    return known == NULL || (place != NULL && (strcmp(place->target, known->target) != 0 ||
-                                               strcmp(place->bucket, known->bucket) != 0 ||
-                                               strcmp(place->prefix, known->prefix) != 0));
-}
-
 static void unarchive_shard(const struct db_shard *shard, void *db)
 {
     archive_drop_shard(db, shard->id);
@@ -242,6 +276,7 @@ static void restore_archiving(struct db *db, const struct db_stream *stream,
     a->lacks_archive = lacks_archive(settings->archive, in);
     a->archive_since_ms = a->lacks_archive ? 0 : from->archive_since_ms;
     a->archive_local_s = a->lacks_archive ? 0 : from->archive_local_s;
+    a->archive_is_implied = !a->lacks_archive && from->archive_is_implied;
     a->archive_held_ms = from->archive_held_ms;
     a->archive_plaintext = from->archive_plaintext;
     db_attributes_put(db, stream->id, a);
@@ -352,6 +387,7 @@ void escrow_create_stream(struct queue_change *c, const Weir__EscrowStream *in)
     attributes.lacks_archive = lacks_archive(settings->archive, in);
     if (attributes.lacks_archive) {
         attributes.archive_since_ms = attributes.archive_local_s = 0;
+        attributes.archive_is_implied = false;
     }
     use_stream_id(c->db, stream.id);
     db_stream_put(c->db, &stream);

@@ -1,6 +1,7 @@
 /* A stream becomes a Kafka topic, gets other settings, or stops being one. The active controller has
  * checked the settings' names and values. */
 #include "controller/state/command/kafka_topic.h"
+#include "proto/schema/archive_rules.h"
 
 #include <stdlib.h>
 
@@ -83,7 +84,7 @@ static bool take_settings(struct control *c, const Weir__KafkaChange *in)
 {
     Weir__StreamAttributes *a = c->attributes;
     const struct kafka_effects after = kafka_effects_of(a, c->stream.retention_hours, in);
-    if (after.retention_mib != 0 && (a->archive_local_s != 0 || a->lacks_archive)) {
+    if (after.retention_mib != 0 && archive_forbids_size(a)) {
         command_refuse(c->result, STATUS_INVALID,
                        "Stream %s is archived, so its retention.bytes must be -1.", c->stream.name);
         return false;

@@ -3,6 +3,7 @@
  * controller has given it one. */
 #include "base/cleanup.h"
 #include "base/stream_name.h"
+#include "controller/state/command/archive.h"
 #include "controller/state/command/attributes.h"
 #include "controller/state/command/place.h"
 #include "controller/state/command/queues.h"
@@ -42,6 +43,7 @@ static void create_stream(struct queue_change *c, const struct place *alive,
     }
     place_hidden_stream(c->db, alive, choice, LEDGER_NAME_PREFIX, &stream);
     db_attributes_put(c->db, stream.id, &attributes);
+    archive_cover_new(c->db, stream.id);
     ledger->stream = stream.id;
 }
 

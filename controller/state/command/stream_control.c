@@ -1,6 +1,7 @@
 /* One change of a stream beside its shards. All rules are checked on copies of the rows; only a
  * change that is allowed stores them. */
 #include "controller/state/command/stream_control.h"
+#include "proto/schema/archive_rules.h"
 
 #include <stdlib.h>
 
@@ -100,7 +101,7 @@ static bool change_retention_size(struct control *c)
                        c->stream.name);
         return false;
     }
-    if (mib != 0 && (c->attributes->archive_local_s != 0 || c->attributes->lacks_archive)) {
+    if (mib != 0 && archive_forbids_size(c->attributes)) {
         command_refuse(c->result, STATUS_INVALID,
                        "Stream %s is archived, so it cannot be retained by size. To bound what "
                        "brokers hold, use weirctl stream archive --local.",

@@ -5,6 +5,7 @@
 #include "base/cleanup.h"
 #include "base/minmax.h"
 #include "base/stream_name.h"
+#include "controller/state/command/archive.h"
 #include "controller/state/command/attributes.h"
 #include "controller/state/command/place.h"
 #include "controller/state/command/topics.h"
@@ -151,6 +152,7 @@ static void create_stream(struct queue_change *c, const struct place *alive,
     attributes.key_id = queue_text(c, out->key[0] != '\0' ? out->key : RING_TOPICS_ALIAS);
     place_hidden_stream(c->db, alive, choices, TOPICS_NAME_PREFIX, &stream);
     db_attributes_put(c->db, stream.id, &attributes);
+    archive_cover_new(c->db, stream.id);
     place_loads(c->db, alive);
     out->stream = stream.id;
     out->name = queue_text(c, stream.name);
