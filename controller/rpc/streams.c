@@ -45,9 +45,23 @@ static void make_stream_id(char out[STREAM_ID_TEXT + 1])
     out[STREAM_ID_TEXT] = '\0';
 }
 
+/* An older broker would not enforce such a setting. */
+NODISCARD static enum status check_settings_are_known(struct controller *c,
+                                                      const Weir__KafkaChange *in,
+                                                      struct error *error)
+{
+    char why[GATE_TEXT_BYTES] = "a broker has an earlier release: see weirctl upgrade check";
+    const char *name = kafka_change_find_new(in);
+    if (name != NULL && (command_is_held_back(c, COMMAND_VERSION_8, why) ||
+                         !servers_have_reached(c, COMMAND_VERSION_8))) {
+        return error_set(error, STATUS_UNSUPPORTED,
+                         "This value of %s waits for the upgrade to be finished: %s", name, why);
+    }
+    return STATUS_OK;
+}
+
 /* Checks a change of a Kafka topic, and gives it its ID. False: the call was answered. */
-static bool prepare_kafka(const struct controller *c, struct session_call *call,
-                          Weir__KafkaChange *in)
+static bool prepare_kafka(struct controller *c, struct session_call *call, Weir__KafkaChange *in)
 {
     struct error error;
     enum status status = kafka_change_check(in, &error);
@@ -58,6 +72,7 @@ static bool prepare_kafka(const struct controller *c, struct session_call *call,
     } else if (status == STATUS_OK) {
         status = brokers_check_feature(c, FEATURE_KAFKA, "Kafka topics", &error);
     }
+    status = status != STATUS_OK ? status : check_settings_are_known(c, in, &error);
     free(in->id.data);
     in->id = (ProtobufCBinaryData){.data = malloc(TOPIC_ID_BYTES), .len = TOPIC_ID_BYTES};
     if (in->id.data == NULL) {

@@ -44,13 +44,15 @@ void kafka_coder_release(struct kafka_coder *coder);
 struct kafka_batch {
     struct bytes bytes; /* all of it, borrowed */
     enum kafka_compression compression;
-    bool claims_append_time; /* Kafka answers INVALID_TIMESTAMP, unless the topic has that type */
-    bool has_null_key;       /* Kafka answers INVALID_RECORD if the topic is compacted */
-    uint32_t count;          /* 1 to KAFKA_BATCH_RECORDS_MAX */
-    uint32_t plain_bytes;    /* of its records, decompressed */
-    uint32_t data_bytes;     /* of their keys, values and headers: what usage counts */
-    int64_t created_max_ms;  /* computed from the records; negative if none has a time */
-    int64_t producer_id;     /* negative: none. Else epoch and sequence are not negative */
+    bool claims_append_time;   /* Kafka answers INVALID_TIMESTAMP, unless the topic has that type */
+    bool has_null_key;         /* Kafka answers INVALID_RECORD if the topic is compacted */
+    uint32_t count;            /* 1 to KAFKA_BATCH_RECORDS_MAX */
+    uint32_t plain_bytes;      /* of its records, decompressed */
+    uint32_t data_bytes;       /* of their keys, values and headers: what usage counts */
+    int64_t created_max_ms;    /* computed from the records; negative if none has a time */
+    int64_t created_min_ms;    /* of those that have a time; INT64_MAX if none has */
+    uint32_t record_bytes_max; /* of the largest record's key, value and headers */
+    int64_t producer_id;       /* negative: none. Else epoch and sequence are not negative */
     int16_t producer_epoch;
     int32_t sequence;
 };

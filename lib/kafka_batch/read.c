@@ -166,8 +166,8 @@ NODISCARD static enum status check_records(struct bytes plain, struct kafka_batc
     struct kafka_records records = {.rest = plain,
                                     .count = batch->count,
                                     .base_ms = (int64_t)get_be64(batch->bytes.data + AT_BASE_TIME)};
-    int64_t max_ms = -1;
-    size_t data_bytes = 0;
+    int64_t max_ms = -1, min_ms = INT64_MAX;
+    size_t data_bytes = 0, largest = 0;
     bool has_null_key = false;
     while (records.index < records.count) {
         struct kafka_record record;
@@ -182,7 +182,10 @@ NODISCARD static enum status check_records(struct bytes plain, struct kafka_batc
                              RECORD_BYTES_MAX);
         }
         max_ms = record.time_ms > max_ms ? record.time_ms : max_ms;
-        data_bytes += record.key.size + record.value.size + record.header_bytes;
+        min_ms = record.time_ms >= 0 && record.time_ms < min_ms ? record.time_ms : min_ms;
+        const size_t bytes = record.key.size + record.value.size + record.header_bytes;
+        data_bytes += bytes;
+        largest = bytes > largest ? bytes : largest;
         has_null_key |= record.key.data == NULL;
     }
     if (records.rest.size != 0) {
@@ -193,6 +196,8 @@ NODISCARD static enum status check_records(struct bytes plain, struct kafka_batc
     batch->plain_bytes = (uint32_t)plain.size;
     batch->data_bytes = (uint32_t)data_bytes;
     batch->created_max_ms = max_ms;
+    batch->created_min_ms = min_ms;
+    batch->record_bytes_max = (uint32_t)largest;
     batch->has_null_key = has_null_key;
     return STATUS_OK;
 }

@@ -11,7 +11,12 @@
 #include "lib/archive/row.h"
 
 #define POLICY    "cleanup.policy"
+#define ERASURE   "max.compaction.lag.ms"
+#define PLAIN     "max.decompressed.message.bytes"
 #define MESSAGE   "max.message.bytes"
+#define AFTER     "message.timestamp.after.max.ms"
+#define BEFORE    "message.timestamp.before.max.ms"
+#define APART     "message.timestamp.difference.max.ms"
 #define TIMESTAMP "message.timestamp.type"
 #define BY_SIZE   "retention.bytes"
 #define BY_TIME   "retention.ms"
@@ -35,6 +40,7 @@ const struct kafka_setting kafka_settings[] = {
             .choices = "producer, uncompressed, gzip, snappy, lz4, zstd"),
     SETTING("compression.zstd.level", NULL, "3", INT, .least = -131072, .most = 22),
     SETTING("delete.retention.ms", "log.cleaner.delete.retention.ms", "86400000", LONG),
+    SETTING("errors.deadletterqueue.group.enable", NULL, "false", BOOLEAN, .since_8 = true),
     SETTING("file.delete.delay.ms", NULL, "60000", LONG),
     SETTING("flush.messages", NULL, "1", LONG, .least = 1),
     SETTING("flush.ms", NULL, "0", LONG),
@@ -43,25 +49,25 @@ const struct kafka_setting kafka_settings[] = {
     SETTING("leader.replication.throttled.replicas", NULL, "", LIST),
     SETTING("local.retention.bytes", NULL, "-2", LONG, .least = -2),
     SETTING("local.retention.ms", NULL, "-2", LONG, .least = -2),
-    SETTING("max.compaction.lag.ms", NULL, UNLIMITED, LONG,
-            .fixed = "Weir does not compact, so a tombstone erases nothing"),
-    SETTING(MESSAGE, "message.max.bytes", "1048588", INT, .most = 10 * MIB),
+    SETTING(ERASURE, NULL, UNLIMITED, LONG, .least = 1, .since_8 = true),
+    SETTING(PLAIN, NULL, "2147483639", INT, .least = 1, .most = 2147483639, .since_8 = true),
+    SETTING(MESSAGE, "message.max.bytes", "1048588", INT),
     SETTING("message.downconversion.enable", NULL, "false", BOOLEAN),
     SETTING("message.format.version", NULL, "3.0-IV1", STRING),
-    SETTING("message.timestamp.after.max.ms", "log.message.timestamp.after.max.ms", "3600000", LONG,
-            .fixed = "a record's time may always be up to an hour ahead"),
-    SETTING("message.timestamp.before.max.ms", NULL, UNLIMITED, LONG,
-            .fixed = "Weir accepts records of any age"),
-    SETTING("message.timestamp.difference.max.ms", NULL, UNLIMITED, LONG,
-            .fixed = "Weir accepts records of any age"),
+    SETTING(AFTER, "log.message.timestamp.after.max.ms", "3600000", LONG, .since_8 = true),
+    SETTING(BEFORE, NULL, UNLIMITED, LONG, .since_8 = true),
+    SETTING(APART, NULL, UNLIMITED, LONG, .since_8 = true),
     SETTING(TIMESTAMP, "log.message.timestamp.type", "CreateTime", STRING,
             .choices = "CreateTime, LogAppendTime"),
     SETTING("min.cleanable.dirty.ratio", NULL, "0.5", DOUBLE),
     SETTING("min.compaction.lag.ms", NULL, "0", LONG),
     SETTING("min.insync.replicas", "min.insync.replicas", "2", INT, .least = 1),
     SETTING("preallocate", NULL, "false", BOOLEAN),
-    SETTING("remote.storage.enable", NULL, "false", BOOLEAN,
-            .fixed = "use weirctl stream archive"),
+    SETTING("remote.copy.lag.bytes", NULL, "-1", LONG, .least = -1, .since_8 = true),
+    SETTING("remote.copy.lag.ms", NULL, "0", LONG, .least = -1, .since_8 = true),
+    SETTING("remote.log.copy.disable", NULL, "false", BOOLEAN, .since_8 = true),
+    SETTING("remote.log.delete.on.disable", NULL, "false", BOOLEAN, .since_8 = true),
+    SETTING("remote.storage.enable", NULL, "false", BOOLEAN, .since_8 = true),
     SETTING(BY_SIZE, "log.retention.bytes", "-1", LONG, .least = INT64_MIN),
     SETTING(BY_TIME, "log.retention.ms", "604800000", LONG, .least = -1),
     SETTING("segment.bytes", "log.segment.bytes", "1073741824", INT, .least = 14),
@@ -128,6 +134,9 @@ static bool has_only_choices(const struct kafka_setting *setting, const char *va
 {
     struct bytes rest = bytes_of_string(value);
     bool is_good = setting->type == KAFKA_SETTING_LIST || strchr(value, ',') == NULL;
+    if (setting->type == KAFKA_SETTING_LIST && rest.size == 0) {
+        return true;
+    }
     do {
         is_good = is_good && kafka_list_has(setting->choices, kafka_list_take(&rest));
     } while (is_good && rest.size > 0);
@@ -144,8 +153,6 @@ NODISCARD static enum status check_value(const struct kafka_setting *s, const ch
     if (strlen(value) > KAFKA_SETTING_VALUE_MAX) {
         (void)snprintf(reason, sizeof(reason), "it is longer than %d bytes",
                        KAFKA_SETTING_VALUE_MAX);
-    } else if (s->fixed != NULL && strcasecmp(value, s->fallback) != 0) {
-        (void)snprintf(reason, sizeof(reason), "it must be %s: %s", s->fallback, s->fixed);
     } else if (s->choices != NULL && !has_only_choices(s, value)) {
         (void)snprintf(reason, sizeof(reason), "the choices are %s", s->choices);
     } else if (s->type == KAFKA_SETTING_BOOLEAN && strcasecmp(value, "true") != 0 &&
@@ -189,6 +196,20 @@ enum status kafka_change_check(const Weir__KafkaChange *change, struct error *er
     return STATUS_OK;
 }
 
+const char *kafka_change_find_new(const Weir__KafkaChange *change)
+{
+    for (size_t i = 0; i < change->n_set; i++) {
+        const char *name = change->set[i]->name, *value = change->set[i]->value;
+        const struct kafka_setting *setting = kafka_setting_find(bytes_of_string(name));
+        if ((setting != NULL && setting->since_8 && strcasecmp(value, setting->fallback) != 0) ||
+            (strcmp(name, MESSAGE) == 0 && number_of(value) > (int64_t)10 * MIB) ||
+            (strcmp(name, POLICY) == 0 && value[0] == '\0')) {
+            return name;
+        }
+    }
+    return NULL;
+}
+
 /* ---- effects ---- */
 
 static const char *find_value(Weir__KafkaSetting *const *settings, size_t count, const char *name)
@@ -222,6 +243,43 @@ static const char *value_after(const Weir__StreamAttributes *stream,
     const char *value = is_named(change, name) ? find_value(change->set, change->n_set, name)
                                                : stored_value(stream, name);
     return value != NULL ? value : kafka_setting_find(bytes_of_string(name))->fallback;
+}
+
+enum status kafka_change_check_erasure(const Weir__StreamAttributes *stream,
+                                       const Weir__KafkaChange *change, struct error *error)
+{
+    const char *lag = value_after(stream, change, ERASURE);
+    if (number_of(lag) != INT64_MAX &&
+        kafka_list_has(value_after(stream, change, POLICY), bytes_of_string("compact"))) {
+        return error_set(error, STATUS_INVALID,
+                         "With cleanup.policy=compact, " ERASURE "=%.40s promises that old values "
+                         "are erased. Weir does not compact, so a tombstone erases nothing.",
+                         lag);
+    }
+    return STATUS_OK;
+}
+
+struct kafka_admission kafka_admission_of(const Weir__KafkaTopic *topic)
+{
+    int64_t apart = INT64_MAX, after = -1, before = -1;
+    struct kafka_admission out = {.record_bytes = INT64_MAX, .needs_keys = topic->keeps_all};
+    for (size_t i = 0; i < topic->n_settings; i++) {
+        const char *name = topic->settings[i]->name, *value = topic->settings[i]->value;
+        int64_t *number = strcmp(name, AFTER) == 0    ? &after
+                          : strcmp(name, BEFORE) == 0 ? &before
+                          : strcmp(name, APART) == 0  ? &apart
+                          : strcmp(name, PLAIN) == 0  ? &out.record_bytes
+                                                      : NULL;
+        if (number != NULL) {
+            *number = number_of(value);
+        } else if (strcmp(name, POLICY) == 0 && value[0] == '\0') {
+            out.needs_keys = false;
+        }
+    }
+    /* As in Kafka 3.6, the older setting stands in for the two newer ones. */
+    out.after_ms = after >= 0 ? after : apart != INT64_MAX ? apart : HOUR_MS;
+    out.before_ms = before >= 0 ? before : apart;
+    return out;
 }
 
 /* Both round up, so that nothing goes earlier than it would in Kafka. */

@@ -34,7 +34,7 @@ struct kafka_setting {
     enum kafka_setting_type type;
     int64_t least, most; /* of a number; a `most` of 0 is that of its type */
     const char *choices; /* of a string, or of a list's items: "a, b"; NULL: any */
-    const char *fixed;   /* why it cannot differ from its default; NULL: it can */
+    bool since_8;        /* before version 8 of the commands, it cannot differ from its default */
 };
 
 /* In the order of their names. */
@@ -49,8 +49,23 @@ bool kafka_list_has(const char *list, struct bytes item);
 /* Removes the first item from *list, and returns it without the blanks around it. */
 struct bytes kafka_list_take(struct bytes *list);
 
-/* INVALID, with the reason: a setting is unknown or named twice, or Weir cannot honour its value. */
+/* INVALID, with the reason: a setting is unknown or named twice, or its value is malformed. */
 NODISCARD enum status kafka_change_check(const Weir__KafkaChange *change, struct error *error);
+/* INVALID, with the reason: after the change, the settings would promise an erasure that does not
+ * happen. `stream` need not be a topic yet. */
+NODISCARD enum status kafka_change_check_erasure(const Weir__StreamAttributes *stream,
+                                                 const Weir__KafkaChange *change,
+                                                 struct error *error);
+/* The name of a setting whose new value needs version 8 of the commands; NULL: there is none. */
+const char *kafka_change_find_new(const Weir__KafkaChange *change);
+
+/* What a topic demands of the records that Kafka's producers send. */
+struct kafka_admission {
+    int64_t after_ms, before_ms; /* how far a create time may be from the broker's time */
+    int64_t record_bytes;        /* of a compressed record, decompressed */
+    bool needs_keys;
+};
+struct kafka_admission kafka_admission_of(const Weir__KafkaTopic *topic);
 
 /* What a stream is like after a change. */
 struct kafka_effects {

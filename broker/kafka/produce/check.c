@@ -1,11 +1,11 @@
 #include <inttypes.h>
 
 #include "broker/kafka/produce/private.h"
+#include "lib/kafka_topic/settings.h"
 #include "proto/codec/codec.h"
 
 enum {
-    AHEAD_MS_MAX = 3600 * 1000, /* Kafka's default of message.timestamp.after.max.ms */
-    STORAGE_ERROR_VERSION = 4,  /* of Produce, from which clients know that error */
+    STORAGE_ERROR_VERSION = 4, /* of Produce, from which clients know that error */
     ZSTD_VERSION = 7,
 };
 
@@ -34,7 +34,14 @@ static enum kafka_error check_contents(const struct produce_rules *rules,
         return REFUSE(KAFKA_UNSUPPORTED_COMPRESSION_TYPE, "zstd needs version %d of Produce",
                       ZSTD_VERSION);
     }
-    if (batch->has_null_key && rules->topic->keeps_all) {
+    const struct kafka_admission wanted = kafka_admission_of(rules->topic);
+    if (batch->compression != KAFKA_UNCOMPRESSED && batch->record_bytes_max > wanted.record_bytes) {
+        return REFUSE(KAFKA_INVALID_RECORD,
+                      "a record has %" PRIu32
+                      " bytes, and the topic's max.decompressed.message.bytes is %" PRId64,
+                      batch->record_bytes_max, wanted.record_bytes);
+    }
+    if (batch->has_null_key && wanted.needs_keys) {
         return REFUSE(KAFKA_INVALID_RECORD,
                       "a topic with cleanup.policy=compact takes no record without a key");
     }
@@ -47,11 +54,18 @@ static enum kafka_error check_contents(const struct produce_rules *rules,
     if (batch->claims_append_time) {
         return REFUSE(KAFKA_INVALID_TIMESTAMP, "a producer may not set the type LogAppendTime");
     }
-    if (batch->created_max_ms > (int64_t)rules->wall_ms + AHEAD_MS_MAX) {
+    const int64_t now_ms = (int64_t)rules->wall_ms;
+    if (batch->created_max_ms > now_ms && batch->created_max_ms - now_ms > wanted.after_ms) {
         return REFUSE(KAFKA_INVALID_TIMESTAMP,
-                      "the timestamp %" PRId64
-                      " is more than an hour ahead of the broker's, %" PRIu64,
-                      batch->created_max_ms, rules->wall_ms);
+                      "the timestamp %" PRId64 " is ahead of the broker's, %" PRId64
+                      ", by more than message.timestamp.after.max.ms",
+                      batch->created_max_ms, now_ms);
+    }
+    if (batch->created_min_ms < now_ms - wanted.before_ms) {
+        return REFUSE(KAFKA_INVALID_TIMESTAMP,
+                      "the timestamp %" PRId64 " is behind the broker's, %" PRId64
+                      ", by more than message.timestamp.before.max.ms",
+                      batch->created_min_ms, now_ms);
     }
     return KAFKA_NONE;
 }

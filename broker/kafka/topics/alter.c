@@ -56,7 +56,10 @@ static const struct kafka_altered_config *read_settings(struct kafka_request *r,
         if (value == NULL && operation != OPERATION_DELETE) {
             return config;
         }
-        change_add_setting(out, config->name, value);
+        /* As in Kafka, any name can be deleted. MirrorMaker deletes all that its source knows. */
+        if (value != NULL || kafka_setting_find(bytes_of_string(config->name)) != NULL) {
+            change_add_setting(out, config->name, value);
+        }
     }
     return NULL;
 }
@@ -110,7 +113,8 @@ static void prepare(struct kafka_request *r, struct change *change,
             r, change, bad->value == NULL ? KAFKA_INVALID_REQUEST : KAFKA_INVALID_CONFIG,
             "Cannot change %.100s: a setting is set to a value or deleted, and only a list is appended to or subtracted from.",
             bad->name);
-    } else if (kafka_change_check(settings, &error) != STATUS_OK) {
+    } else if (kafka_change_check(settings, &error) != STATUS_OK ||
+               kafka_change_check_erasure(stream->attributes, settings, &error) != STATUS_OK) {
         (void)change_report(r, change, KAFKA_INVALID_CONFIG, "%s", error.text);
     } else {
         Weir__StreamControl *control = change_control(r, change, stream);

@@ -84,6 +84,11 @@ static bool take_settings(struct control *c, const Weir__KafkaChange *in)
 {
     Weir__StreamAttributes *a = c->attributes;
     const struct kafka_effects after = kafka_effects_of(a, c->stream.retention_hours, in);
+    struct error error;
+    if (kafka_change_check_erasure(a, in, &error) != STATUS_OK) {
+        command_refuse(c->result, STATUS_INVALID, "%s", error.text);
+        return false;
+    }
     if (after.retention_mib != 0 && archive_forbids_size(a)) {
         command_refuse(c->result, STATUS_INVALID,
                        "Stream %s is archived, so its retention.bytes must be -1.", c->stream.name);

@@ -78,11 +78,9 @@ TEST(a_refusal_names_its_reason)
         {"retention.ms=", "whole number"},
         {"retention.ms=1h", "whole number"},
         {"retention.ms=9223372036854775808", "whole number"},
-        {"max.message.bytes=10485761", "to 10485760"},
-        {"cleanup.policy=", "compact, delete"},
+        {"max.message.bytes=2147483648", "to 2147483647"},
         {"cleanup.policy=compact,erase", "compact, delete"},
         {"message.timestamp.type=CreateTime,LogAppendTime", "choices"},
-        {"max.compaction.lag.ms=1000", "does not compact"},
         {"min.cleanable.dirty.ratio=nan", "from 0 to 1"},
         {"preallocate=yes", "true or false"},
     };
@@ -91,6 +89,47 @@ TEST(a_refusal_names_its_reason)
         assert_int_equal(kafka_change_check(CHANGE(cases[i][0]), &error), STATUS_INVALID);
         assert_non_null(strstr(error.text, cases[i][1]));
     }
+}
+
+TEST(only_a_promise_of_compaction_is_refused)
+{
+    static const struct {
+        const char *before, *change;
+        enum status status;
+    } cases[] = {
+        {"", "max.compaction.lag.ms=5", STATUS_OK},
+        {"", "cleanup.policy=compact max.compaction.lag.ms=9223372036854775807", STATUS_OK},
+        {"cleanup.policy=compact,delete", "max.compaction.lag.ms=5", STATUS_INVALID},
+        {"max.compaction.lag.ms=5", "cleanup.policy=compact", STATUS_INVALID},
+        {"max.compaction.lag.ms=5", "cleanup.policy=compact max.compaction.lag.ms", STATUS_OK},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        assert_int_equal(
+            kafka_change_check_erasure(TOPIC(cases[i].before), CHANGE(cases[i].change), NULL),
+            cases[i].status);
+    }
+}
+
+TEST(values_that_older_servers_refuse_are_known_as_new)
+{
+    static const char *const cases[] = {"max.message.bytes=10485761",
+                                        "cleanup.policy=", "remote.storage.enable=true",
+                                        "message.timestamp.after.max.ms=0"};
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        assert_int_equal(kafka_change_check(CHANGE(cases[i]), NULL), STATUS_OK);
+        assert_non_null(kafka_change_find_new(CHANGE(cases[i])));
+    }
+    assert_null(kafka_change_find_new(
+        CHANGE("max.message.bytes=10485760 remote.storage.enable=FALSE max.compaction.lag.ms")));
+}
+
+TEST(the_older_bound_on_timestamps_stands_in_for_the_newer_ones)
+{
+    struct kafka_admission wanted = kafka_admission_of(TOPIC("cleanup.policy=")->kafka);
+    assert_true(wanted.after_ms == 3600000 && wanted.before_ms == INT64_MAX && !wanted.needs_keys);
+    wanted = kafka_admission_of(
+        TOPIC("message.timestamp.difference.max.ms=5 message.timestamp.before.max.ms=0")->kafka);
+    assert_true(wanted.after_ms == 5 && wanted.before_ms == 0);
 }
 
 TEST(a_retention_is_rounded_up_and_waits_while_all_is_kept)
