@@ -26,12 +26,10 @@ const char *kafka_why_not_served(int16_t key)
     } reasons[] = {
         {21, 21, "DeleteRecords: records leave a stream only by its retention"},
         {24, 28, "Weir has no transactions"},
-        {29, 31, "Weir has no ACLs; use IAM policies"},
-        {34, 35, "Weir has no log directories; see weirctl cluster status"},
+        {34, 34, "the controllers choose the disks of replicas"},
         {38, 41, "Weir has no delegation tokens; use roles"},
         {43, 43, "ElectLeaders: the controllers balance the leaders"},
         {45, 46, "the controllers place replicas, so partitions cannot be reassigned"},
-        {47, 47, "OffsetDelete: delete the group instead"},
         {48, 49, "Weir has no client quotas; set limits on the stream"},
         {50, 51, "SCRAM's credentials are access keys; see weirctl key"},
         {52, 59, "Weir's controllers do not use KRaft"},

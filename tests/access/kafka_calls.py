@@ -29,10 +29,12 @@ def records():
         {"name": TOPIC, "partition_data": [{"index": 0, "records": record_batch([RECORD.encode()])}]}]})
     yield look("Fetch", "kinesis_GetRecords kafka_topic", {"replica_id": -1, "max_wait_ms": 5000, "min_bytes": 1, "max_bytes": 1 << 20, "topics": [
         {"topic": TOPIC, "partitions": [{"partition": 0, "fetch_offset": 0, "partition_max_bytes": 1 << 20}]}]}, given="kafka_record")
-    yield look("ListOffsets", "kinesis_GetShardIterator kafka_topic",
-               {"replica_id": -1, "topics": [{"name": TOPIC, "partitions": [{"partition_index": 0, "timestamp": -1}]}]})
-    yield look("OffsetForLeaderEpoch", "kinesis_GetShardIterator kafka_topic",
-               {"replica_id": -1, "topics": [{"topic": TOPIC, "partitions": [{"partition": 0, "leader_epoch": 1}]}]})
+    for how, rule in {"": "GetShardIterator", " of a viewer": "DescribeStreamSummary"}.items():
+        yield look(f"ListOffsets{how}", f"kinesis_{rule} kafka_topic",
+                   {"replica_id": -1, "topics": [{"name": TOPIC, "partitions": [{"partition_index": 0, "timestamp": -1}]}]}, any_action=True)
+        yield look(f"OffsetForLeaderEpoch{how}", f"kinesis_{rule} kafka_topic",
+                   {"replica_id": -1, "topics": [{"topic": TOPIC, "partitions": [{"partition": 0, "leader_epoch": 1}]}]}, any_action=True)
+    yield look("DescribeLogDirs", "kinesis_ListShards kafka_topic", {"topics": None}, shows=TOPIC, any_action=True)
 
 
 def topics():
@@ -50,17 +52,19 @@ def topics():
         yield request(f"IncrementalAlterConfigs {name}={text}", f"kinesis_{rule} kafka_topic",
                       {"resources": [resource | {"configs": [{"name": name, "config_operation": SET, "value": text}]}]},
                       given="weirctl stream retention {kafka_topic} 48h")
-    yield request("AlterConfigs", "kinesis_UpdateMaxRecordSize kafka_topic; kinesis_DecreaseStreamRetentionPeriod kafka_topic",
+    yield request("AlterConfigs", "kinesis_UpdateMaxRecordSize kafka_topic; kinesis_IncreaseStreamRetentionPeriod kafka_topic",
                   {"resources": [resource | {"configs": [{"name": "max.message.bytes", "value": "5000"}]}]},
-                  given="weirctl stream kafka {kafka_topic} on --set retention.ms=720000000")
+                  given="weirctl stream kafka {kafka_topic} on --set retention.ms=7200000")
 
 
 def groups():
     yield look("FindCoordinator", DESCRIBE, {"key": GROUP, "key_type": 0})
     yield look("DescribeGroups", DESCRIBE, {"groups": [GROUP]})
     yield look("ListGroups", DESCRIBE, {"states_filter": []}, shows=GROUP)
-    yield look("OffsetFetch", f"{DESCRIBE}; {USE}", {"group_id": GROUP, "topics": [{"name": TOPIC, "partition_indexes": [0]}]})
-    yield look("OffsetFetch all", f"{DESCRIBE}; {USE}", {"group_id": GROUP, "topics": None}, shows=TOPIC)
+    for how, rule in {"": USE, " of a viewer": "kinesis_DescribeStreamSummary kafka_topic"}.items():
+        yield look(f"OffsetFetch{how}", f"{DESCRIBE}; {rule}", {"group_id": GROUP, "topics": [{"name": TOPIC, "partition_indexes": [0]}]}, any_action=True)
+        yield look(f"OffsetFetch all{how}", f"{DESCRIBE}; {rule}", {"group_id": GROUP, "topics": None}, shows=TOPIC, any_action=True)
+    yield request("OffsetDelete", f"{DELETE}; {USE}", {"group_id": GROUP, "topics": [{"name": TOPIC, "partitions": [{"partition_index": 0}]}]})
     yield request("OffsetCommit", f"{ALTER}; {USE}", {"group_id": GROUP, "generation_id_or_member_epoch": -1, "member_id": "", "topics": [
         {"name": TOPIC, "partitions": [{"partition_index": 0, "committed_offset": 7, "committed_metadata": ""}]}]})
     yield request("JoinGroup", ALTER, lambda scene: scene.kafka_join)

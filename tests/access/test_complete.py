@@ -20,7 +20,8 @@ UNREACHED_NEEDS = {
 ROUTES_OF_EVERY_USER = {"POST /session", "GET /session", "DELETE /session", "POST /links", "POST /may", "POST /sql/check", "GET /live",
                         "DELETE /live/:live/watches/:watch", "GET /sso", "POST /sso"}
 METHODS_OF_EVERY_USER = {"HELLO", "ACT_AS", "ALLOCATE_PRODUCERS", "SUBSCRIBE_CREDIT", "GET_IDENTITY", "WEB_IDENTITY"}
-KAFKA_REQUESTS_OF_EVERY_USER = {"ApiVersions", "SaslHandshake", "SaslAuthenticate", "DescribeCluster", "InitProducerId",
+KAFKA_REQUESTS_OF_EVERY_USER = {"DescribeAcls", "CreateAcls", "DeleteAcls",  # these are always refused
+                                "ApiVersions", "SaslHandshake", "SaslAuthenticate", "DescribeCluster", "InitProducerId",
                                 "CreatePartitions"}
 # The methods without one fixed rule, and the start of a call that sends each.
 SENDERS = {

@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 from confluent_kafka import KafkaException
-from confluent_kafka.admin import AdminClient, NewPartitions, NewTopic
+from confluent_kafka.admin import (AclBinding, AclBindingFilter, AclOperation, AclPermissionType, AdminClient, NewPartitions, NewTopic,
+                                   ResourcePatternType, ResourceType)
 from old_programs import programs_of
 
 from harness import Cluster, policy, unique, wait_for
@@ -17,7 +18,7 @@ from harness.kafka_clients import Kafka, dev_kafka, record_batch
 pytestmark = pytest.mark.cluster(kafka=True, controllers=1)
 
 UNKNOWN_TOPIC, INVALID_TOPIC, DENIED, EXISTS, INVALID_CONFIG, INVALID_REQUEST, POLICY_VIOLATION, UNKNOWN_ID = 3, 17, 29, 36, 40, 42, 44, 100
-TIMED_OUT = 7
+TIMED_OUT, TOO_LARGE, INVALID_TIMESTAMP, SECURITY_DISABLED, INVALID_RECORD = 7, 10, 32, 54, 87
 TOPIC, BROKER = 2, 4
 SET, DELETE, APPEND, SUBTRACT = range(4)
 FOREVER = 876000
@@ -155,7 +156,8 @@ def test_each_topic_of_a_request_has_its_own_outcome(cluster, kafka):
              (new_topic("x" * 129), INVALID_TOPIC), (new_topic(".."), INVALID_TOPIC), (new_topic("_weir_x"), INVALID_TOPIC),
              (new_topic("a", num_partitions=0), 37), (new_topic("b", replication_factor=4), 38),
              (new_topic("c", assignments=[{"partition_index": 0, "broker_ids": [1]}]), 39),
-             (new_topic("d", {"max.compaction.lag.ms": "1000"}), INVALID_CONFIG), (new_topic("e", {"segment.ms": None}), INVALID_CONFIG)]
+             (new_topic("d", {"cleanup.policy": "compact", "max.compaction.lag.ms": "1000"}), INVALID_CONFIG),
+             (new_topic("e", {"segment.ms": None}), INVALID_CONFIG)]
     for validate_only in True, False:
         results = create(connection, *(topic for topic, _ in cases), validate_only=validate_only)
         assert [result.error_code for result in results] == [code for _, code in cases]
@@ -240,7 +242,41 @@ def test_a_topic_and_its_stream_have_one_retention(cluster, kafka):
     ctl(cluster, f"stream kafka {name} on --unset cleanup.policy --set retention.ms=1")
     assert retention() == (1, 3 << 20)
     assert describe(cluster, name)["kafka"]["settings"] == {"retention.bytes": "3000000", "retention.ms": "1", "segment.ms": "5000"}
-    assert "does not compact" in refusal(cluster, f"stream kafka {name} on --set max.compaction.lag.ms=5")
+    assert "does not compact" in refusal(cluster, f"stream kafka {name} on --set max.compaction.lag.ms=5 --set cleanup.policy=compact,delete")
+
+
+def test_what_a_mirror_copies_is_taken_and_enforced(cluster, kafka):
+    settings = {"max.message.bytes": "25000000", "max.compaction.lag.ms": "1000", "remote.storage.enable": "true", "retention.ms": "-1",
+                "message.timestamp.after.max.ms": "86400000", "message.timestamp.before.max.ms": "86400000", "max.decompressed.message.bytes": "1000"}
+    name = kafka.create_topic(1, settings)
+    produce(kafka, name, b"first")
+    leader, now_ms, hour_ms = kafka.leader(name), int(time.time() * 1000), 3600000
+
+    def outcome(value, **options):
+        data = [{"name": name, "partition_data": [{"index": 0, "records": record_batch([value], **options)}]}]
+        return leader.call("Produce", transactional_id=None, acks=-1, timeout_ms=30000, topic_data=data).responses[0].partition_responses[0].error_code
+    assert [outcome(b"x", created_ms=now_ms + hours * hour_ms) for hours in (-25, -23, 23, 25)] == [INVALID_TIMESTAMP, 0, 0, INVALID_TIMESTAMP]
+    assert [outcome(b"x" * 2000), outcome(b"x" * 2000, codec="gzip"), outcome(b"x" * (11 << 20))] == [0, INVALID_RECORD, TOO_LARGE]
+    assert alter(leader, name, (SET, "segment.ms", "5000"), (DELETE, "of.a.later.kafka", None)).error_code == 0
+    for validate_only in True, False:
+        assert "erases nothing" in alter(leader, name, (APPEND, "cleanup.policy", "compact"), validate_only=validate_only).error_message
+    assert settings_of(leader, name).items() >= (settings | {"segment.ms": "5000", "cleanup.policy": "delete"}).items()
+
+    def is_unbounded():
+        return f'weir_stream_unbounded_bytes{{stream="{name}"}}' in ctl(cluster, "metrics controller-1").stdout
+    assert is_unbounded()
+    assert alter(leader, name, (SET, "retention.bytes", str(1 << 40))).error_code == 0 and not is_unbounded()
+
+
+def test_the_answers_for_acls_are_those_of_a_kafka_without_an_authorizer(kafka):
+    admin = AdminClient(kafka.librdkafka())
+    acl = ResourceType.TOPIC, "orders", ResourcePatternType.LITERAL, "User:ann", "*", AclOperation.READ, AclPermissionType.ALLOW
+    assert admin.describe_acls(AclBindingFilter(*acl)).result() == []  # librdkafka drops this error
+    anything = {"resource_type_filter": 1, "resource_name_filter": None, "principal_filter": None, "host_filter": None, "operation": 1, "permission_type": 1}
+    assert kafka.connect().call("DescribeAcls", **anything).error_code == SECURITY_DISABLED
+    for answer in *admin.create_acls([AclBinding(*acl)]).values(), *admin.delete_acls([AclBindingFilter(*acl)]).values():
+        with pytest.raises(KafkaException, match="SECURITY_DISABLED.*weirctl iam"):
+            answer.result()
 
 
 @pytest.mark.main

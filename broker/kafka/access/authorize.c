@@ -140,6 +140,14 @@ enum kafka_error kafka_authorize_name(struct kafka_request *r, enum access_rule 
                                                       : stream_named(r, name, text));
 }
 
+enum access_rule kafka_rule_for_offsets(struct kafka_request *r, enum access_rule of_readers,
+                                        struct bytes name)
+{
+    char text[NAME_BYTES];
+    return probe(r, of_readers, stream_named(r, name, text)) ? of_readers
+                                                             : ACCESS_kinesis_DescribeStreamSummary;
+}
+
 enum kafka_error kafka_authorize_group(struct kafka_request *r, enum access_rule rule,
                                        struct bytes group)
 {

@@ -25,6 +25,11 @@ NODISCARD enum kafka_error kafka_authorize_stream(struct kafka_request *r, enum 
 NODISCARD enum kafka_error kafka_authorize_name(struct kafka_request *r, enum access_rule rule,
                                                 struct bytes name);
 
+/* The rule for a request that shows offsets, but no record. As in Kafka, whoever may describe the topic
+ * may send it, and so may whoever meets `of_readers`. A refusal names the lesser permission. */
+enum access_rule kafka_rule_for_offsets(struct kafka_request *r, enum access_rule of_readers,
+                                        struct bytes name);
+
 /* Before a request that has waited gives out data: the access key, the session and the policies
  * again. NOT_LEADER_OR_FOLLOWER, after which clients retry: the session has ended, or this broker
  * cannot check permissions now. */

@@ -45,6 +45,10 @@ static bool reports_success(const struct kafka_request *r)
         }
         return has;
     }
+    if (api == KAFKA_API_DESCRIBE_LOG_DIRS) { /* only its topics tell anything */
+        const struct kafka_describe_log_dirs_response *out = &r->out.describe_log_dirs;
+        return out->results.count > 0 && out->results.at[0].topics.count > 0;
+    }
     /* The code of a whole Fetch is only about its session. */
     return has_success(kafka_apis[api].response(), (const uint8_t *)&r->out,
                        api != KAFKA_API_FETCH);

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "base/text.h"
-#include "broker/kafka/access/authorize.h"
+#include "broker/kafka/cluster/private.h"
 #include "broker/kafka/topics/topics.h"
 #include "proto/route/kafka.h"
 
@@ -303,5 +303,9 @@ static void serve_metadata(struct kafka_request *r)
 
 const struct kafka_part kafka_cluster_part = {
     .handlers = {[KAFKA_API_METADATA] = {.handle = serve_metadata},
-                 [KAFKA_API_DESCRIBE_CLUSTER] = {.handle = serve_describe_cluster}},
+                 [KAFKA_API_DESCRIBE_CLUSTER] = {.handle = serve_describe_cluster},
+                 [KAFKA_API_DESCRIBE_LOG_DIRS] = {.handle = serve_describe_log_dirs},
+                 [KAFKA_API_DESCRIBE_ACLS] = {.handle = refuse_describe_acls},
+                 [KAFKA_API_CREATE_ACLS] = {.handle = refuse_create_acls},
+                 [KAFKA_API_DELETE_ACLS] = {.handle = refuse_delete_acls}},
 };

@@ -123,7 +123,9 @@ static struct job *job_new(struct kafka_request *r)
 static enum kafka_error find_topic(struct kafka_request *r, const char *name,
                                    const struct route_stream **out)
 {
-    return kafka_authorize_topic(r, ACCESS_kinesis_GetShardIterator, bytes_of_string(name), out);
+    const struct bytes topic = bytes_of_string(name);
+    return kafka_authorize_topic(
+        r, kafka_rule_for_offsets(r, ACCESS_kinesis_GetShardIterator, topic), topic, out);
 }
 
 /* ---- ListOffsets ---- */

@@ -282,6 +282,7 @@ const struct kafka_part kafka_groups_part = {
                  [KAFKA_API_LEAVE_GROUP] = {.handle = serve_leave_group},
                  [KAFKA_API_OFFSET_COMMIT] = {.handle = serve_offset_commit},
                  [KAFKA_API_OFFSET_FETCH] = {.handle = serve_offset_fetch},
+                 [KAFKA_API_OFFSET_DELETE] = {.handle = serve_offset_delete},
                  [KAFKA_API_DESCRIBE_GROUPS] = {.handle = serve_describe_groups},
                  [KAFKA_API_LIST_GROUPS] = {.handle = serve_list_groups},
                  [KAFKA_API_DELETE_GROUPS] = {.handle = serve_delete_groups}},

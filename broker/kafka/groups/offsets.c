@@ -1,4 +1,4 @@
-/* OffsetCommit and OffsetFetch. Each builds its response first, with the errors that are known here.
+/* OffsetCommit, OffsetFetch and OffsetDelete. Each builds its response first, with the errors that are known here.
  * The controller is asked about the other partitions, and answers for them in the same order. */
 #include "broker/kafka/groups/private.h"
 #include "proto/route/kafka.h"
@@ -114,6 +114,11 @@ void serve_offset_commit(struct kafka_request *r)
 
 /* ---- OffsetFetch ---- */
 
+static enum access_rule rule_of_fetch(struct kafka_request *r, const char *topic)
+{
+    return kafka_rule_for_offsets(r, ACCESS_kafka_UseOffsets, bytes_of_string(topic));
+}
+
 static void show_offset(const Weir__KafkaOffsets__Partition *in,
                         struct kafka_offset_fetch_partition_result *out)
 {
@@ -148,7 +153,7 @@ static void show_all_offsets(struct kafka_request *r, const Weir__KafkaGroupRepl
         const Weir__KafkaOffsets *topic = reply->topics[t];
         const struct route_stream *stream =
             route_topic_by_name(r->kafka->broker->route, bytes_of_string(topic->stream));
-        if (stream != NULL && kafka_probe_stream(r, ACCESS_kafka_UseOffsets, stream)) {
+        if (stream != NULL && kafka_probe_stream(r, rule_of_fetch(r, topic->stream), stream)) {
             struct kafka_offset_fetch_topic_result *shown = &out->topics.at[out->topics.count++];
             shown->name = topic->stream;
             KAFKA_LIST(&r->arena, shown->partitions, offset_fetch_partition_result,
@@ -205,7 +210,7 @@ static void prepare_fetch(struct kafka_request *r, Weir__KafkaGroupControl *call
 {
     uint32_t count = in->partition_indexes.count;
     if (error == KAFKA_NONE) {
-        error = kafka_authorize_name(r, ACCESS_kafka_UseOffsets, bytes_of_string(in->name));
+        error = kafka_authorize_name(r, rule_of_fetch(r, in->name), bytes_of_string(in->name));
     }
     Weir__KafkaOffsets *topic =
         error != KAFKA_NONE || count == 0 ? NULL : add_topic(r, call, in->name, count);
@@ -240,4 +245,90 @@ void serve_offset_fetch(struct kafka_request *r)
     } else {
         relay_control(r, &call, on_offsets, NULL);
     }
+}
+
+/* ---- OffsetDelete: one topic after another, since members may read some of them ---- */
+
+static relay_control_done on_offsets_deleted;
+
+static void fail_partitions(struct kafka_offset_commit_topic_result *out, int error)
+{
+    for (uint32_t p = 0; p < out->partitions.count; p++) {
+        out->partitions.at[p].error_code = (int16_t)error;
+    }
+}
+
+/* False: there is nothing to ask the controller. */
+static bool delete_topic_offsets(struct kafka_request *r,
+                                 const struct kafka_offset_delete_topic *in,
+                                 struct kafka_offset_commit_topic_result *out)
+{
+    const struct route_stream *stream;
+    enum kafka_error error =
+        kafka_authorize_topic(r, ACCESS_kafka_UseOffsets, bytes_of_string(in->name), &stream);
+    Weir__KafkaGroupControl call =
+        offsets_call(r, GROUP_ACTION(REMOVE_OFFSETS), r->in.offset_delete.group_id, 1);
+    Weir__KafkaOffsets *topic =
+        stream == NULL ? NULL : add_topic(r, &call, in->name, in->partitions.count);
+    out->name = in->name;
+    KAFKA_LIST(&r->arena, out->partitions, offset_commit_partition_result, in->partitions.count);
+    fail_partitions(out, error);
+    for (uint32_t p = 0; p < out->partitions.count; p++) {
+        out->partitions.at[p].partition_index = in->partitions.at[p].partition_index;
+        if (topic != NULL) {
+            topic->partitions[topic->n_partitions++]->index = in->partitions.at[p].partition_index;
+        }
+    }
+    if (topic == NULL || topic->n_partitions == 0) {
+        return false;
+    }
+    topic->topic_id = route_topic(stream)->id;
+    call.generation = -1;
+    call.login_version = r->connection->login_version;
+    call.user = call.by = field_of_text(kafka_principal(r));
+    relay_control(r, &call, on_offsets_deleted, out);
+    return true;
+}
+
+static void delete_offsets_from(struct kafka_request *r, uint32_t at)
+{
+    struct kafka_offset_delete_response *out = &r->out.offset_delete;
+    for (; at < out->topics.count; at++) {
+        if (delete_topic_offsets(r, &r->in.offset_delete.topics.at[at], &out->topics.at[at])) {
+            return;
+        }
+    }
+    kafka_respond(r);
+}
+
+static void on_offsets_deleted(struct kafka_request *r, void *context, enum kafka_error error,
+                               const Weir__KafkaGroupReply *reply)
+{
+    struct kafka_offset_delete_response *out = &r->out.offset_delete;
+    struct kafka_offset_commit_topic_result *topic = context;
+    if (reply != NULL && reply->error == GROUP_ERROR(UNKNOWN_MEMBER_ID)) {
+        fail_partitions(topic, KAFKA_GROUP_SUBSCRIBED_TO_TOPIC);
+    } else if (reply != NULL && reply->n_errors == topic->partitions.count) {
+        for (uint32_t p = 0; p < topic->partitions.count; p++) {
+            topic->partitions.at[p].error_code = (int16_t)reply->errors[p];
+        }
+    } else {
+        out->error_code =
+            (int16_t)(reply == NULL                       ? (int)error
+                      : reply->error != GROUP_ERROR(NONE) ? (int)reply->error
+                                                          : KAFKA_UNKNOWN_SERVER_ERROR);
+        out->topics.count = 0;
+    }
+    delete_offsets_from(r, (uint32_t)(topic - out->topics.at) + 1);
+}
+
+void serve_offset_delete(struct kafka_request *r)
+{
+    const struct kafka_offset_delete_request *in = &r->in.offset_delete;
+    struct kafka_offset_delete_response *out = &r->out.offset_delete;
+    out->error_code = (int16_t)admit_group(r, ACCESS_kafka_DeleteGroup, in->group_id);
+    if (out->error_code == KAFKA_NONE) {
+        KAFKA_LIST(&r->arena, out->topics, offset_commit_topic_result, in->topics.count);
+    }
+    delete_offsets_from(r, 0);
 }

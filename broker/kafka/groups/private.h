@@ -33,7 +33,7 @@ NODISCARD enum kafka_error admit_group(struct kafka_request *r, enum access_rule
 /* ---- members.c, offsets.c ---- */
 
 kafka_step serve_join_group, serve_sync_group, serve_heartbeat, serve_leave_group;
-kafka_step serve_offset_commit, serve_offset_fetch;
+kafka_step serve_offset_commit, serve_offset_fetch, serve_offset_delete;
 
 /* ---- between Kafka's fields and protobuf's, which borrow from each other ---- */
 

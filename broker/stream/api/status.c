@@ -104,6 +104,7 @@ static void fill(struct api *api, struct status_row *row, struct shard *shard)
     row->message.has_ordinals = api_partition_bounds(api, shard, &bounds);
     row->message.first_ordinal = bounds.first;
     row->message.next_ordinal = bounds.next;
+    row->message.bytes = shard_log_segment_bytes(shard->log);
     row->message.members = row->members;
     add_metrics(api, row, shard);
     if (view.role == REPLICA_LEADING) {
