@@ -4,11 +4,13 @@
 
 #include "base/cleanup.h"
 #include "base/hash.h"
+#include "base/idmap.h"
 #include "base/metrics.h"
 #include "base/minmax.h"
 #include "controller/active/duty.h"
 #include "controller/active/kafka_groups.h"
 #include "controller/active/kafka_positions.h"
+#include "controller/active/kafka_unmoved.h"
 #include "proto/net/act_as.h"
 #include "proto/schema/in_arena.h"
 
@@ -18,7 +20,8 @@ enum {
     QUEUED_BYTES_MAX = 16 << 20,
     QUEUED_OFFSETS_MAX = 100000,
     RATE_SLOTS = 4096, /* users share a rate if their names have the same hash modulo this */
-    RATE_BYTES = 512,  /* of a commit count as one offset, if that makes more */
+    MEMBER_SLOTS = 16384,
+    RATE_BYTES = 512, /* of a commit count as one offset, if that makes more */
     SECOND_US = 1000 * 1000,
 };
 
@@ -27,6 +30,8 @@ struct queued_commit {
     struct session_call *call;
     Weir__KafkaCommit *commit; /* owned */
     size_t bytes, offsets;
+    size_t named;      /* the offsets in the call, of which `commit` lacks ... */
+    bool is_unmoved[]; /* ... these */
 };
 
 struct kafka_commits {
@@ -35,6 +40,7 @@ struct kafka_commits {
     size_t bytes, offsets; /* of both */
     struct pipeline_request request;
     uint64_t paid_until_us[RATE_SLOTS];
+    uint32_t under_way[MEMBER_SLOTS]; /* commits, by a hash of their group and member */
     uint64_t committed, throttled;
 };
 
@@ -54,19 +60,44 @@ static Weir__CmdKafkaGroups commit_command(const struct controller *c, Weir__Kaf
     return command;
 }
 
+static uint32_t *under_way(struct kafka_commits *s, const Weir__KafkaCommit *commit)
+{
+    const uint64_t hash = idmap_mix(hash_name(bytes_of_string(commit->group))) ^
+                          hash_name(bytes_of_string(commit->member));
+    return &s->under_way[hash % MEMBER_SLOTS];
+}
+
+/* The offsets that were left out have succeeded, unless the whole commit has failed. */
+static void reply_to_commit(struct kafka_commits *s, const struct queued_commit *q,
+                            Weir__KafkaGroupReply reply)
+{
+    AUTO(free_pointer) kafka_group_error *errors = calloc(q->named + 1, sizeof(*errors));
+    if (errors == NULL) {
+        reply_no_memory(q->call);
+        return;
+    }
+    if (reply.error == GROUP_ERROR(NONE) && reply.n_errors == q->offsets) {
+        for (size_t i = 0, next = 0; i < q->named; i++) {
+            errors[i] = q->is_unmoved[i] ? GROUP_ERROR(NONE) : reply.errors[next++];
+            s->committed += errors[i] == GROUP_ERROR(NONE);
+        }
+        reply.errors = errors;
+        reply.n_errors = q->named;
+    }
+    kafka_groups_reply(q->call, &reply.base);
+}
+
 /* Replies to the first of the list: with `result`, or else with the status. */
 static void finish_commit(struct kafka_commits *s, struct list *list,
                           const Weir__KafkaGroupReply *result, enum status status)
 {
     struct queued_commit *q = CONTAINER_OF(list_pop(list), struct queued_commit, node);
     if (result != NULL) {
-        for (size_t i = 0; i < result->n_errors; i++) {
-            s->committed += result->errors[i] == GROUP_ERROR(NONE);
-        }
-        kafka_groups_reply(q->call, &result->base);
+        reply_to_commit(s, q, *result);
     } else {
         session_reply_error(q->call, status, NULL, "%s", status_text(status));
     }
+    --*under_way(s, q->commit);
     s->bytes -= q->bytes;
     s->offsets -= q->offsets;
     weir__kafka_commit__free_unpacked(q->commit, NULL);
@@ -116,41 +147,65 @@ static void propose_commits(struct controller *c)
     }
 }
 
-/* A user may be a second ahead of the rate. One large commit may exceed that, and delays the next. */
-static bool is_throttled(struct controller *c, const char *user, size_t offsets, size_t bytes)
+static uint64_t *paid_until_us(struct kafka_commits *s, const char *user)
 {
-    struct kafka_commits *s = commits_of(c);
-    uint64_t *until_us = &s->paid_until_us[hash_name(bytes_of_string(user)) % RATE_SLOTS];
-    uint64_t now_us = controller_now(c) * 1000;
-    if (*until_us > now_us + SECOND_US || s->bytes > QUEUED_BYTES_MAX ||
-        s->offsets > QUEUED_OFFSETS_MAX) {
-        s->throttled++;
-        return true;
-    }
-    uint64_t cost = max_u64(offsets, bytes / RATE_BYTES + 1);
-    *until_us = max_u64(*until_us, now_us) + cost * SECOND_US / c->options.kafka.user_commits;
-    return false;
+    return &s->paid_until_us[hash_name(bytes_of_string(user)) % RATE_SLOTS];
 }
 
-static void queue_commit(struct controller *c, struct session_call *call,
-                         const Weir__KafkaCommit *commit, size_t offsets, size_t bytes)
+/* A user may be a second ahead of the rate. One large commit may exceed that, and delays the next. */
+static bool is_throttled(struct controller *c, const char *user)
 {
     struct kafka_commits *s = commits_of(c);
-    AUTO(free_pointer) uint8_t *packed = malloc(bytes + 1);
-    struct queued_commit *q = packed == NULL ? NULL : malloc(sizeof(*q));
+    bool is = *paid_until_us(s, user) > controller_now(c) * 1000 + SECOND_US ||
+              s->bytes > QUEUED_BYTES_MAX || s->offsets > QUEUED_OFFSETS_MAX;
+    s->throttled += is;
+    return is;
+}
+
+static void charge_commit(struct controller *c, const char *user, size_t offsets, size_t bytes)
+{
+    uint64_t *until_us = paid_until_us(commits_of(c), user);
+    uint64_t cost = max_u64(offsets, bytes / RATE_BYTES + 1);
+    *until_us = max_u64(*until_us, controller_now(c) * 1000) +
+                cost * SECOND_US / c->options.kafka.user_commits;
+}
+
+/* Java's client names every assigned partition in each commit. Only the offsets that have moved are
+ * proposed. What is left may be empty: the log still judges the member and this controller.
+ *
+ * An earlier commit of the member that it has given up may yet change a row, so then nothing is left
+ * out. Those of others are concurrent, and may as well come after this one. */
+static void queue_commit(struct controller *c, struct session_call *call, const char *user,
+                         const Weir__KafkaCommit *whole)
+{
+    struct kafka_commits *s = commits_of(c);
+    AUTO(arena_release) struct arena arena = {0};
+    const size_t named = kafka_partitions_in(whole->topics, whole->n_topics);
+    struct queued_commit *q = calloc(1, sizeof(*q) + named * sizeof(*q->is_unmoved));
+    const Weir__KafkaCommit moved = q == NULL || *under_way(s, whole) > 0
+                                        ? *whole
+                                        : kafka_without_unmoved(c, whole, &arena, q->is_unmoved);
+    const size_t bytes = weir__kafka_commit__get_packed_size(&moved);
+    uint8_t *packed = q == NULL ? NULL : arena_take_bytes(&arena, bytes + 1);
     Weir__KafkaCommit *copy =
-        q == NULL
+        packed == NULL || arena.failed
             ? NULL
-            : weir__kafka_commit__unpack(NULL, weir__kafka_commit__pack(commit, packed), packed);
+            : weir__kafka_commit__unpack(NULL, weir__kafka_commit__pack(&moved, packed), packed);
     if (copy == NULL) {
         free(q);
         reply_no_memory(call);
         return;
     }
-    *q = (struct queued_commit){.call = call, .commit = copy, .bytes = bytes, .offsets = offsets};
+    q->call = call;
+    q->commit = copy;
+    q->bytes = bytes;
+    q->offsets = kafka_partitions_in(copy->topics, copy->n_topics);
+    q->named = named;
     list_push(&s->queued, &q->node);
-    s->bytes += bytes;
-    s->offsets += offsets;
+    ++*under_way(s, copy);
+    s->bytes += q->bytes;
+    s->offsets += q->offsets;
+    charge_commit(c, user, q->offsets, q->bytes);
     controller_wake(c);
 }
 
@@ -198,6 +253,7 @@ void kafka_commits_take(struct controller *c, struct session_call *call,
     commit.removes = in->action == GROUP_ACTION(REMOVE_OFFSETS);
     size_t offsets = kafka_partitions_in(in->topics, in->n_topics);
     size_t bytes = weir__kafka_commit__get_packed_size(&commit);
+    const char *user = is_tool ? session_caller_name(call) : in->user;
     kafka_group_error error =
         offsets + in->n_topics > KAFKA_COMMIT_PARTITIONS_MAX || bytes > KAFKA_COMMIT_BYTES_MAX
             ? GROUP_ERROR(INVALID_COMMIT_OFFSET_SIZE)
@@ -210,15 +266,16 @@ void kafka_commits_take(struct controller *c, struct session_call *call,
         kafka_groups_reply_error(call, error);
     } else if (coordinator_is_emptying(core, in->group)) {
         session_reply_error(call, STATUS_BUSY, NULL, "the group's last member is leaving");
-    } else if (is_throttled(c, is_tool ? session_caller_name(call) : in->user, offsets, bytes)) {
+    } else if (is_throttled(c, user)) {
         session_reply_error(call, is_tool ? STATUS_BUSY : STATUS_THROTTLED, NULL,
                             "too many offsets are being committed: see kafka-user-commits");
-    } else if (is_tool) {
+    } else if (is_tool || commit.removes) { /* these leave events */
+        charge_commit(c, user, offsets, bytes);
         Weir__CmdKafkaGroups command = commit_command(c, commits, 1);
         command_for_call(c, call, &COMMAND(KAFKA_GROUPS, kafka_groups, &command),
                          (uint32_t)offsets + 1, answer_tool);
     } else {
-        queue_commit(c, call, &commit, offsets, bytes);
+        queue_commit(c, call, user, &commit);
     }
 }
 

@@ -243,6 +243,24 @@ def test_limits(own_cluster, own_kafka):
     assert tool.delete() == member.commit(topic, 1) == Member(own_kafka, "c").commit(topic, 1) == 0
 
 
+@pytest.mark.cluster(kafka=True, controllers=1, controller_settings=[NO_DELAY, "kafka-user-commits=200"])
+def test_offsets_that_have_not_moved_are_not_charged(own_cluster, own_kafka):
+    topic, member, offsets = own_kafka.create_topic(40), Member(own_kafka, "billing").lead_alone(), dict.fromkeys(range(40), 0)
+    for partition in range(40):
+        offsets[partition] += 1
+        assert member.begin_commit(topic, offsets)() == [0] * 40
+    assert "\nweir_kafka_commits_throttled_total 0\n" in own_cluster.run("weirctl", "metrics", "controller-1").stdout
+    assert member.begin_commit(topic, {0: 1, 40: 1, 39: 0, 20: 1})() == [0, UNKNOWN_TOPIC, 0, 0]
+    assert member.all_offsets() == {(topic, partition): int(partition != 39) for partition in range(40)}
+
+    assert member.commit(topic, 1, metadata="new") == 0 and member.fetch(topic).topics[0].partitions[0].metadata == "new"
+    twice = [{"name": topic, "partitions": [{"partition_index": 0, "committed_offset": at, "committed_metadata": "new"}]} for at in (7, 1)]
+    member.send_as_member("OffsetCommit", generation_id_or_member_epoch=member.generation, topics=twice)()
+    assert member.committed(topic) == 1
+    member.generation -= 1
+    assert member.commit(topic, 1, metadata="new") == ILLEGAL_GENERATION
+
+
 @pytest.mark.cluster(kafka=True, controllers=1, controller_settings=[NO_DELAY, "kafka-offsets-retention=1s"])
 def test_only_what_is_abandoned_expires(own_cluster, own_kafka):
     kept, deleted = own_kafka.create_topic(), own_kafka.create_topic()

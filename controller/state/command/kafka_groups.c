@@ -239,7 +239,7 @@ static void commit_offsets(struct committing *w, const Weir__KafkaCommit *in, bo
     }
 }
 
-/* Only the commands of tools are signed, and only they leave events. */
+/* Only removals and the commands of tools are signed, and only they leave events. */
 static void commit_all(struct db *db, const Weir__Command *command, struct db_result *result)
 {
     const Weir__CmdKafkaGroups *in = command->kafka_groups;
