@@ -199,6 +199,10 @@ static void add_unattended(struct judge *judge, const struct phrases *p)
     if (p->wording->program == NULL) {
         if (flow->abandoned[0] != '\0') {
             advise_on_abandoned(p, todo);
+        } else if (flow->kind == FLOW_KIND(KAFKA) && flow->runner[0] != '\0') {
+            (void)snprintf(
+                todo, sizeof(todo),
+                "its members have left these out; make them rebalance: start or remove one");
         } else {
             (void)snprintf(todo, sizeof(todo),
                            "start its workers; only if it is no longer used: weirctl app delete %s",

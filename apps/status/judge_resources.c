@@ -5,6 +5,7 @@
 #include "apps/status/prom.h"
 #include "apps/status/rules.h"
 #include "apps/status/size.h"
+#include "lib/flow/flow.h"
 
 /* A share counts as low only below the amount: large filesystems last long on a few percent. */
 enum { LOW_PERCENT = 10, AMPLE_INODES = 100000, CONTROLLER_MIN_BYTES = 16 << 20 };
@@ -68,7 +69,7 @@ static void judge_uncompacted(struct judge *judge, const char *metrics)
     char stream[PROM_LABEL_BYTES], size[TEXT_SIZE_BYTES];
     double bytes = 0;
     while (prom_next(&metrics, "weir_stream_uncompacted_bytes", "stream", stream, &bytes)) {
-        if (bytes >= 1024.0 * 1024 * 1024) {
+        if (bytes >= FLOW_LARGE_STREAM_BYTES) {
             text_size((uint64_t)bytes, size);
             judge_add(
                 judge,
@@ -76,6 +77,22 @@ static void judge_uncompacted(struct judge *judge, const char *metrics)
                 WARNING,
                 "if old records may expire, set cleanup.policy=compact,delete with weirctl stream kafka",
                 "stream %s has %s and keeps growing: with cleanup.policy=compact, Weir keeps every record",
+                stream, size);
+        }
+    }
+}
+
+static void judge_unbounded(struct judge *judge, const char *metrics)
+{
+    char stream[PROM_LABEL_BYTES], size[TEXT_SIZE_BYTES];
+    double bytes = 0;
+    while (prom_next(&metrics, "weir_stream_unbounded_bytes", "stream", stream, &bytes)) {
+        if (bytes >= FLOW_LARGE_STREAM_BYTES) {
+            text_size((uint64_t)bytes, size);
+            judge_add(
+                judge, ABOUT(CODE(stream_unbounded), "stream", stream, "weirctl stream describe "),
+                WARNING, "bound it with weirctl stream retention or retention-size, or archive it",
+                "stream %s has %s and grows without a bound: its disks keep every record for ever",
                 stream, size);
         }
     }
@@ -162,6 +179,7 @@ void judge_resources(struct judge *judge, const char *name, const char *metrics)
         judge_controller_space(judge, name, metrics);
         judge_warm_throughput(judge, metrics);
         judge_uncompacted(judge, metrics);
+        judge_unbounded(judge, metrics);
         judge_teams(judge, metrics);
         judge_history_divisor(judge, name, metrics);
     }

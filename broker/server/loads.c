@@ -279,6 +279,11 @@ static void add_sizes(struct loads *l, struct traffic *t)
         out->has_ordinals = api_partition_bounds(l->api, shard, &bounds);
         out->first_ordinal = bounds.first;
         out->next_ordinal = bounds.next;
+        const struct shard_refusal refusal = shard_last_refusal(shard);
+        out->refused_offset = refusal.offset;
+        out->refused_ordinal = refusal.ordinal;
+        out->refused_ms = refusal.ms;
+        out->removed_end = shard_removed_end(shard);
         add_arrivals(l, t, shard, out);
         t->sizes[t->message.n_sizes++] = out;
         if (t->message.n_sizes == LOADS_IN_MESSAGE ||

@@ -250,6 +250,7 @@ void flows_run_round(struct flows *all)
 {
     struct controller *c = all->c;
     arena_reuse(&all->arena);
+    all->is_new = false;
     all->counted_count = 0;
     all->clock_ms = controller_clock_ms(c);
     flow_tracker_begin(&all->tracker, controller_now(c));
@@ -272,8 +273,26 @@ void flows_run_round(struct flows *all)
     log_changes(&all->tracker);
 }
 
+/* A consumer whose records have expired while the cluster was stopped may skip them and commit before
+ * the first whole round. So its checkpoint is noted at once. */
+static void note_checkpoints(struct flows *all)
+{
+    all->clock_ms = controller_clock_ms(all->c);
+    flow_tracker_begin(&all->tracker, controller_now(all->c));
+    db_reads_begin(all->c->db);
+    flows_sample_applications(all);
+    flows_sample_kafka_groups(all);
+    db_reads_end(all->c->db);
+    flow_tracker_end(&all->tracker);
+}
+
 static uint64_t tick(struct controller *c)
 {
+    if (own(c)->is_new) {
+        own(c)->is_new = false;
+        note_checkpoints(own(c));
+        return controller_now(c) + SAMPLE_MS;
+    }
     uint64_t start_ms = clock_steady_ms();
     flows_run_round(own(c));
     uint64_t pause_ms = (clock_steady_ms() - start_ms) * PAUSE_FACTOR;
@@ -284,7 +303,8 @@ static uint64_t begin(struct controller *c)
 {
     own(c)->c = c;
     own(c)->active_since_ms = controller_now(c);
-    return controller_now(c) + SAMPLE_MS;
+    own(c)->is_new = true;
+    return controller_now(c) + 1;
 }
 
 static void clear(struct controller *c)

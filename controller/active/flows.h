@@ -17,6 +17,7 @@ struct flows {
     struct controller *c;
     struct flow_tracker tracker;
     uint64_t active_since_ms;   /* controller_now() */
+    bool is_new;                /* nothing has been sampled since then */
     uint64_t archive_timely_ms; /* controller_now() when the archive was last far from behind */
     uint64_t clock_ms;          /* cluster time of this round */
     struct arena arena;         /* of this round: Flow.counts */
@@ -95,6 +96,8 @@ void flows_prune_settings(struct flows *all);
 /* ---- what they read of other duties; borrowed for this turn of the loop ---- */
 
 const struct lag *sizes_lag(const struct controller *c);
+/* How long ago the shard's leader refused a reader. */
+uint64_t sizes_refused_ms(const struct controller *c, const struct lag_shard *size);
 /* On one disk. False: without the shards that no leader has reported. */
 bool sizes_of_stream(const struct controller *c, const struct db_stream *stream,
                      uint64_t *out_bytes);

@@ -30,7 +30,8 @@ static void propose_new_losses(struct flows *all)
         const Weir__FlowLoss *stored = db_flow_loss(all->c->db, flow->id, &all->arena);
         /* While a report is not renewed, the old loss in it seems ever later. */
         bool is_old = stored != NULL && sample->sampled <= stored->sampled &&
-                      sample->given_up <= stored->given_up && !flow_is_dropping(facts);
+                      sample->given_up <= stored->given_up && !flow_is_dropping(facts) &&
+                      sample->lost_at_ms < stored->lost_at_ms + FLOW_REMEMBERED_MS;
         if (is_old || !flow_loss_is_new(stored, sample)) {
             facts->dropped = 0;
         } else if (facts->dropped_ms < FLOW_REMEMBERED_MS) {

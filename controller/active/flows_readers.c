@@ -77,6 +77,23 @@ struct flow_lane flows_shard_lane(const struct flows *all, uint64_t shard,
     return lane;
 }
 
+/* Hidden streams are left out: their readers report their own gaps. */
+static struct flow_lane consumer_lane(const struct flows *all, uint64_t shard,
+                                      const struct db_position *checkpoint)
+{
+    const struct lag_shard *size = lag_find(sizes_lag(all->c), shard);
+    struct flow_lane lane = flows_shard_lane(all, shard, checkpoint);
+    lane.place.is_known = checkpoint->type == DB_AT_OFFSET && lane.source != NULL;
+    lane.place.next = checkpoint->offset + (checkpoint->sub_sequence > 0);
+    if (size != NULL) {
+        lane.place.is_reported = true;
+        lane.place.removed = size->removed_end;
+        lane.place.refused = size->refused_offset;
+        lane.place.refused_ms = sizes_refused_ms(all->c, size);
+    }
+    return lane;
+}
+
 /* ---- native leases ---- */
 
 struct lease_walk {
@@ -129,7 +146,7 @@ static bool add_lease(const struct db_lease *lease, void *context)
     if (lease->checkpoint.type == DB_SHARD_END) {
         return true;
     }
-    struct flow_lane lane = flows_shard_lane(walk->all, lease->shard, &lease->checkpoint);
+    struct flow_lane lane = consumer_lane(walk->all, lease->shard, &lease->checkpoint);
     lane.id = flows_lease_lane(lease->application, lease->shard);
     if (walk->options.has_memos && lane.has_work) {
         uint8_t memo[DB_LEASE_NOTE_BYTES];
@@ -209,7 +226,7 @@ static bool add_kcl_lease(struct flows *all, struct flow *flow, const Weir__Leas
     if (checkpoint.type == DB_SHARD_END) {
         return false;
     }
-    struct flow_lane lane = flows_shard_lane(all, lease->shard, &checkpoint);
+    struct flow_lane lane = consumer_lane(all, lease->shard, &checkpoint);
     lane.runner = lease->worker;
     lane.has_own_pace = true;
     lane.is_unattended = kcl_is_unattended(lease);
@@ -251,6 +268,20 @@ void flows_sample_applications(struct flows *all)
 
 /* ---- Kafka's groups ---- */
 
+static struct flow_place partition_place(const struct flows *all,
+                                         const Weir__KafkaPositions__Partition *at)
+{
+    /* A forced recovery skips offsets that never had records. */
+    const bool has_lost = kafka_records_between((uint64_t)at->offset, at->first) > 0;
+    return (struct flow_place){.is_known = at->offset >= 0,
+                               .next = (uint64_t)at->offset,
+                               .still_ms = all->clock_ms - min_u64(all->clock_ms, at->committed_ms),
+                               .removed = has_lost ? at->first : 0,
+                               .refused = at->refused,
+                               .refused_ms = at->refused_ms,
+                               .is_reported = !at->is_unreported};
+}
+
 static struct flow_lane partition_lane(const struct flows *all,
                                        const Weir__KafkaPositions__Topic *topic,
                                        const Weir__KafkaPositions__Partition *at)
@@ -262,16 +293,17 @@ static struct flow_lane partition_lane(const struct flows *all,
     struct flow_lane lane = {.id = shard,
                              .position = (uint64_t)at->offset,
                              .source = topic->stream,
-                             .runner = at->owner,
+                             .runner = at->owner[0] != '\0' ? at->owner : NULL,
                              .hold_ms = KAFKA_HOLD_MS,
                              .has_own_pace = true,
                              .is_unattended = at->is_unattended,
-                             .is_unreported = at->is_unreported};
-    if (at->offset < 0 || at->is_unreported || row == NULL) {
+                             .is_unreported = at->is_unreported,
+                             .place = partition_place(all, at)};
+    if ((at->offset < 0 && at->records == 0) || at->is_unreported || row == NULL) {
         return lane;
     }
     lane.is_unreported = controller_now(c) > size->reported_ms + valid_ms(c, row);
-    lane.first = max_u64(lane.position, size->first_ordinal);
+    lane.first = at->offset < 0 ? at->first : max_u64(lane.position, at->first);
     lane.end = lane.first + at->records;
     lane.waiting = at->records;
     lane.has_work = at->records > 0;
@@ -286,6 +318,23 @@ static struct flow_lane partition_lane(const struct flows *all,
     return lane;
 }
 
+/* Of a group that is not watched, only a loss is a finding. */
+static void add_passing_group(struct flows *all, struct flow *flow,
+                              const Weir__KafkaPositions *positions)
+{
+    for (size_t t = 0; t < positions->n_topics; t++) {
+        const Weir__KafkaPositions__Topic *topic = positions->topics[t];
+        for (size_t p = 0; p < topic->n_partitions; p++) {
+            const struct flow_lane whole = partition_lane(all, topic, topic->partitions[p]);
+            const struct flow_lane lane = {.id = whole.id,
+                                           .position = whole.position,
+                                           .source = whole.source,
+                                           .place = whole.place};
+            flow_track_lane(&all->tracker, flow, &lane);
+        }
+    }
+}
+
 static bool add_kafka_group(Weir__KafkaPositions *positions, void *context)
 {
     struct flows *all = context;
@@ -293,6 +342,10 @@ static bool add_kafka_group(Weir__KafkaPositions *positions, void *context)
     struct flow *flow = flow_track(&all->tracker, FLOW_KIND(KAFKA), group->name, "");
     if (flow == NULL) {
         return false;
+    }
+    if (!positions->is_watched) {
+        add_passing_group(all, flow, positions);
+        return true;
     }
     flow_track_generation(&all->tracker, flow, (uint64_t)group->generation);
     for (size_t t = 0; t < positions->n_topics; t++) {
@@ -310,7 +363,7 @@ static bool add_kafka_group(Weir__KafkaPositions *positions, void *context)
 
 void flows_sample_kafka_groups(struct flows *all)
 {
-    if (!kafka_positions_each(all->c, KAFKA_WATCHED, add_kafka_group, all)) {
+    if (!kafka_positions_each(all->c, KAFKA_RECENT, add_kafka_group, all)) {
         all->tracker.is_incomplete = true;
     }
 }

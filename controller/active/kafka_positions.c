@@ -165,14 +165,19 @@ static void work_out_lags(const struct controller *c, Weir__KafkaPositions__Topi
         if (at->offset >= 0 && (size == NULL || !size->has_ordinals)) {
             at->is_unreported = true;
             topic->is_known = false;
-        } else if (at->offset >= 0) {
-            uint64_t next = max_u64((uint64_t)at->offset, size->first_ordinal);
+        } else if (size != NULL && size->has_ordinals && (at->offset >= 0 || at->is_unattended)) {
+            at->first = size->first_ordinal;
+            at->refused = size->refused_ordinal;
+            at->refused_ms = sizes_refused_ms(c, size);
+            uint64_t next = max_u64(at->offset < 0 ? 0 : (uint64_t)at->offset, at->first);
             at->records = kafka_records_between(next, size->next_ordinal);
             at->ms =
                 at->records == 0 ? 0 : lag_ordinal_behind_ms(sizes_lag(c), shard, next, now_ms);
         }
-        topic->records += at->records;
-        topic->ms = max_u64(topic->ms, at->ms);
+        if (at->offset >= 0) {
+            topic->records += at->records;
+            topic->ms = max_u64(topic->ms, at->ms);
+        }
     }
 }
 
@@ -228,10 +233,10 @@ static Weir__KafkaPositions *positions_of(const struct controller *c,
     take_offsets(&g, row->id);
     bool knows_readers = take_assignments(&g);
     for (size_t t = 0; t < g.out->n_topics; t++) {
-        work_out_lags(c, g.out->topics[t]);
         if (knows_readers) {
             mark_unattended(c, row, g.out->topics[t]);
         }
+        work_out_lags(c, g.out->topics[t]);
     }
     sum_up_topics(g.out);
     return arena->failed ? NULL : g.out;
@@ -323,7 +328,7 @@ static bool write_group_lag(Weir__KafkaPositions *positions, void *context)
     return true;
 }
 
-/* An alert reads the lags of shards, so short-lived groups have none. */
+/* An alert reads the lags of shards and streams, so short-lived groups have none. */
 void kafka_lags_write(const struct controller *c, struct metrics *m, bool in_seconds, size_t shards)
 {
     struct lag_metric metric = {m, in_seconds, shards};

@@ -49,7 +49,11 @@ void sizes_report(struct controller *c, uint32_t broker, const Weir__BrokerLoad 
                                         .reported_ms = controller_now(c),
                                         .has_ordinals = from->has_ordinals,
                                         .first_ordinal = from->first_ordinal,
-                                        .next_ordinal = from->next_ordinal};
+                                        .next_ordinal = from->next_ordinal,
+                                        .removed_end = from->removed_end,
+                                        .refused_offset = from->refused_offset,
+                                        .refused_ordinal = from->refused_ordinal,
+                                        .refused_ms = from->refused_ms};
         if (row != NULL && row->leader.broker == broker) {
             status_ignore(lag_report(lag_of(c), &shard), "the next report follows soon");
             lag_report_arrivals(lag_of(c), from->shard, from->arrivals, from->n_arrivals);
@@ -79,6 +83,11 @@ uint64_t sizes_behind(const struct controller *c, uint64_t shard, uint64_t offse
 const struct lag *sizes_lag(const struct controller *c)
 {
     return lag_of(c);
+}
+
+uint64_t sizes_refused_ms(const struct controller *c, const struct lag_shard *size)
+{
+    return size->refused_ms + (controller_now(c) - size->reported_ms);
 }
 
 uint64_t sizes_log_start(const struct controller *c, uint64_t shard)
@@ -156,14 +165,6 @@ static void write_streams(const struct controller *c, struct metrics *m)
                 !stream_is_hidden(streams[i]->name)) {
                 metrics_put(m, value, "stream", streams[i]->name, NULL);
             }
-        }
-    }
-    metrics_family(m, "weir_stream_uncompacted_bytes", METRIC_GAUGE,
-                   "Size of a Kafka topic with cleanup.policy=compact, which keeps every record.");
-    for (size_t i = 0; c->active && i < count; i++) {
-        const Weir__KafkaTopic *topic = watch_attributes(c->watch, streams[i]->id)->kafka;
-        if (topic != NULL && topic->keeps_all && streams[i]->state != DB_STREAM_DELETING) {
-            metrics_put(m, (double)size_of(c, streams[i]).bytes, "stream", streams[i]->name, NULL);
         }
     }
 }
@@ -296,12 +297,6 @@ static void write_applications(const struct controller *c, struct metrics *m)
     arena_release(&arena);
 }
 
-void sizes_metrics(const struct controller *c, struct metrics *m)
-{
-    write_streams(c, m);
-    write_applications(c, m);
-}
-
 /* ---- the lag of each application in each of its streams ---- */
 
 struct lags {
@@ -430,6 +425,23 @@ void handle_sizes(struct controller *c, struct session_call *call, Weir__Empty *
         }
     }
     reply_message(call, &reply.base);
+}
+
+void sizes_each_lag(const struct controller *c,
+                    void (*visit)(const Weir__Sizes__Lag *lag, void *context), void *context)
+{
+    AUTO(lags_release) struct lags lags = {.c = c};
+    lags_gather(&lags);
+    for (size_t i = 0; !lags.arena.failed && i < lags.count; i++) {
+        visit(lags.rows[i], context);
+    }
+}
+
+void sizes_metrics(const struct controller *c, struct metrics *m)
+{
+    write_streams(c, m);
+    write_applications(c, m);
+    sizes_write_warnings(c, m);
 }
 
 /* ---- its history ---- */

@@ -33,11 +33,12 @@
 
 enum {
     FLOW_KINDS = FLOW_KIND(KAFKA) + 1,
-    FLOW_FAILING_MS = 10 * 1000,  /* what fails for less is only retried */
-    FLOW_ABSENT_MS = 15 * 1000,   /* a restart or a failover takes less */
-    FLOW_STALLED_MS = 30 * 1000,  /* beyond the time for which it may buffer */
-    FLOW_DROPPING_MS = 60 * 1000, /* for how long a loss is a finding unless it is stored */
-    FLOW_EXPIRING_PERCENT = 80,   /* of the retention */
+    FLOW_FAILING_MS = 10 * 1000,       /* what fails for less is only retried */
+    FLOW_ABSENT_MS = 15 * 1000,        /* a restart or a failover takes less */
+    FLOW_STALLED_MS = 30 * 1000,       /* beyond the time for which it may buffer */
+    FLOW_DROPPING_MS = 60 * 1000,      /* for how long a loss is a finding unless it is stored */
+    FLOW_EXPIRING_PERCENT = 80,        /* of the retention */
+    FLOW_LARGE_STREAM_BYTES = 1 << 30, /* from which one that grows without a bound is a finding */
     FLOW_ID_BYTES = 340,
     FLOW_LISTED_MAX = 1000, /* flows in one call */
 };

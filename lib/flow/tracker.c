@@ -23,10 +23,20 @@ struct period {
     uint64_t since_ms;
 };
 
+struct place_history {
+    struct {
+        uint64_t next, ms; /* `ms` is 0 if there is none */
+    } last, earlier;
+    uint64_t counted; /* the loss of the records below it */
+    uint64_t refused; /* the last refusal that it was compared with */
+    bool was_reported;
+};
+
 struct lane_history {
     struct idmap_node node;
     uint64_t round;
     uint64_t position, requests, tenure, first, end, waiting; /* of the last sample */
+    struct place_history places;
     struct period still, failing, unattended, unreported;
     uint64_t requested_until_ms, pace_ms, expired, expired_at_ms, sampled_ms, stalled_ms;
     uint32_t takeovers; /* this and the next: while it has stood still */
@@ -180,6 +190,55 @@ static bool compare(struct lane_history *last, const struct flow_lane *lane, uin
     return false;
 }
 
+/* Where the lane was when the reader was refused, or somewhat before. */
+static uint64_t next_at_refusal(const struct place_history *h, const struct flow_place *place,
+                                uint64_t now_ms)
+{
+    if (h->last.ms == 0 || place->still_ms > place->refused_ms) {
+        return place->next;
+    }
+    return h->earlier.ms == 0 || now_ms - h->last.ms > place->refused_ms ? h->last.next
+                                                                         : h->earlier.next;
+}
+
+/* Whether records that the lane had not checkpointed have gone since the last sample.
+ *
+ * Samples alone cannot tell. Suppose that a lane was at 10, and now both it and the first record are
+ * at 50. It may have read up to 50 and then deleted what it had read, as Kafka Streams does. Or it was
+ * passed, skipped to 50 and committed. Only in that case has the leader refused a reader. */
+static bool is_passed(struct place_history *h, const struct flow_place *place, uint64_t now_ms)
+{
+    const uint64_t gone = max_u64(place->removed, place->refused);
+    bool is = place->is_reported && gone > max_u64(place->next, h->counted);
+    if (place->is_reported && place->refused > max_u64(h->refused, h->counted)) {
+        is |= next_at_refusal(h, place, now_ms) < place->refused;
+        h->refused = place->refused;
+    }
+    h->counted = is ? gone : h->counted;
+    h->earlier = h->last;
+    h->last.next = place->next;
+    h->last.ms = now_ms;
+    return is;
+}
+
+/* `is_counted`: compare() has found the same loss. One that is there from the start has no known
+ * time, and may have been acknowledged under another controller. It is dated back, so that it is a
+ * finding only once it has been stored as a new one. */
+static void add_passing(struct lane_history *last, const struct flow_place *place, bool is_counted,
+                        uint64_t now_ms)
+{
+    struct place_history *h = &last->places;
+    if (!place->is_known) {
+        *h = (struct place_history){0};
+        return;
+    }
+    if (is_passed(h, place, now_ms) && !is_counted) {
+        last->expired++;
+        last->expired_at_ms = h->was_reported ? now_ms : now_ms - FLOW_DROPPING_MS;
+    }
+    h->was_reported |= place->is_reported;
+}
+
 static void add_progress(struct flow *flow, struct lane_history *last, const struct flow_lane *lane,
                          uint64_t now_ms)
 {
@@ -275,11 +334,13 @@ void flow_track_lane(struct flow_tracker *tracker, struct flow *flow, const stru
     if (last == NULL) {
         return;
     }
+    const uint64_t expired = last->expired;
     if (last->round != 0 && compare(last, lane, now_ms)) {
         flow->advanced_at_ms = now_ms;
         flow->facts.advanced_ms = 0;
     }
     flow->facts.lanes++;
+    add_passing(last, &lane->place, last->expired != expired, now_ms);
     add_progress(flow, last, lane, now_ms);
     add_backlog(flow, lane);
     add_drops(&flow->facts, lane->dropped, lane->dropped_ms);

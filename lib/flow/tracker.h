@@ -11,6 +11,17 @@
 
 enum { FLOWS_MAX = 20000 /* of 1.7 KB each */, FLOW_NAME_BYTES = 260 };
 
+/* Where a reader of a log is, compared with the records that are gone. All offsets are of one kind. */
+struct flow_place {
+    bool is_known;
+    uint64_t next;     /* the offset of the first record that it has not checkpointed */
+    uint64_t still_ms; /* it has been there for at least so long */
+    uint64_t removed;  /* a record that is no longer kept ends here; 0: none is known to */
+    /* The same of a record that some reader has asked for in vain, and how long ago that was. */
+    uint64_t refused, refused_ms;
+    bool is_reported; /* false: the last three are unknown */
+};
+
 /* A sample. A zeroed one is idle and healthy. Texts may be NULL, and are copied. */
 struct flow_lane {
     uint64_t id;        /* within its flow */
@@ -31,6 +42,7 @@ struct flow_lane {
     /* Of a reader of a log: the offsets that `waiting` is counted between. If `first` rises while the
      * position stays, unread records have expired. */
     uint64_t first, end;
+    struct flow_place place; /* finds such a loss also if the position moves */
 
     const char *error;
     bool is_failing;

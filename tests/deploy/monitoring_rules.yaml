@@ -135,6 +135,29 @@ tests:
             exp_annotations:
               summary: application billing loses records of orders in 12h 0m 0s at most
               description: It has not read them, and they have passed a good part of their retention.
+  - name: a group for whose partitions the metrics have no room, and whose commits are throttled
+    interval: 1m
+    input_series:
+      - {series: 'weir_stream_retention_seconds{instance="controller-1",stream="orders"}', values: '3600x30'}
+      - {series: 'weir_application_stream_behind_seconds{instance="controller-1",application="late",stream="orders",kind="kafka"}', values: '1800x30'}
+      - {series: 'weir_application_stream_behind_seconds{instance="controller-1",application="timely",stream="orders",kind="kafka"}', values: '60x30'}
+      - {series: 'weir_kafka_commits_throttled_total{instance="controller-1"}', values: '0x5 0+100x25'}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: WeirRecordsExpireUnread
+        exp_alerts:
+          - exp_labels: {severity: critical, application: late, stream: orders}
+            exp_annotations:
+              summary: application late loses records of orders in 30m 0s at most
+              description: It has not read them, and they have passed a good part of their retention.
+      - {eval_time: 10m, alertname: WeirCommitsThrottled, exp_alerts: []}
+      - eval_time: 20m
+        alertname: WeirCommitsThrottled
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: commits of Kafka's groups are throttled
+              description: They wait or fail, so their groups repeat more records after a restart.
   - name: a delivery that waits, whichever worker has its shard
     interval: 1m
     input_series:

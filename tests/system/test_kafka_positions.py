@@ -12,13 +12,14 @@ from harness.base import wait_for
 from harness.clients import policy, unique
 from harness.flows import finding, poll
 from harness.kafka_clients import record_batch
+from kafka import KafkaAdminClient, TopicPartition
 from old_programs import programs_of
 
 from harness import Cluster
 
 SETTINGS = ["kafka-initial-rebalance-delay=0ms", "kafka-session-timeout-min=500ms"]
 pytestmark = pytest.mark.cluster(kafka=True, controllers=1, settings=["loops=2"], controller_settings=SETTINGS)
-NOT_LEADER, ID_REQUIRED = 6, 79
+OUT_OF_RANGE, UNKNOWN_TOPIC, NOT_LEADER, TOPIC_DENIED, GROUP_NOT_FOUND, ID_REQUIRED, SUBSCRIBED = 1, 3, 6, 29, 69, 79, 86
 
 
 def produce(kafka, topic, values, partition=0):
@@ -29,6 +30,11 @@ def produce(kafka, topic, values, partition=0):
         assert (code := reply.responses[0].partition_responses[0].error_code) in (0, NOT_LEADER)
         return code == 0
     wait_for("the batch is stored", 60, once)
+
+
+def fetch_error(leader, topic, offset):
+    asked = [{"topic": topic, "partitions": [{"partition": 0, "fetch_offset": offset, "partition_max_bytes": 1 << 20}]}]
+    return leader.call("Fetch", replica_id=-1, max_wait_ms=5000, min_bytes=1, max_bytes=1 << 20, topics=asked).responses[0].partitions[0].error_code
 
 
 class Group:
@@ -238,6 +244,61 @@ def test_permissions_and_the_audit_trail(cluster, admin, kafka):
     def trail():
         return cluster.run("weirctl", "audit", "--json", "--key", mover.key[0], check=False).stdout
     poll("the trail has the reset and the denial", 30, lambda: "AlterGroup" in (text := trail()) and "DeleteGroup" in text)
+
+
+def test_a_viewer_can_export_lags_and_sizes_and_reads_no_record(cluster, admin, kafka):
+    topic, secret = kafka.create_topic(2), kafka.create_topic()
+    produce(kafka, topic, [os.urandom(100_000)] * 3)
+    group = Group(kafka).commit(topic, 1).commit(secret, 0)
+    user = admin.user(policy("kinesis:*", f"arn:aws:kinesis:*:*:stream/{secret}", effect="Deny"))
+    admin.run("weirctl", "iam", "attach", user.name, "WeirViewer")
+    viewer = kafka.as_user(user)
+    exporter = KafkaAdminClient(**viewer.kafka_python())
+    first = TopicPartition(topic, 0)
+    poll("it gets the group's offsets", 30, lambda: {at: stored.offset for at, stored in exporter.list_group_offsets(group.name)[group.name].items()} == {first: 1})
+    exporter.close()
+    leader = viewer.leader(topic)
+
+    def end_of(name):
+        asked = [{"name": name, "partitions": [{"partition_index": 0, "timestamp": -1}]}]
+        answer = leader.call("ListOffsets", replica_id=-1, topics=asked).topics[0].partitions[0]
+        return answer.error_code, answer.offset
+    assert (end_of(topic), end_of(secret)[0], fetch_error(leader, topic, 0)) == ((0, 3), TOPIC_DENIED, TOPIC_DENIED)
+
+    def sizes(broker, topics):
+        (folder,) = viewer.connect(broker).call("DescribeLogDirs", topics=topics).results
+        return {(found.name, p.partition_index): p.partition_size // 100_000 for found in folder.topics for p in found.partitions
+                if found.name in (topic, secret)}
+    for broker in 1, 2, 3:
+        wait_for("the replica has its size", 30, lambda broker=broker: sizes(broker, None) == {(topic, 0): 3, (topic, 1): 0})
+    assert sizes(1, [{"topic": name, "partitions": [0, 0, 5]} for name in (topic, secret, "missing")]) == {(topic, 0): 3}
+    poll("the alert can see it", 30, lambda: metric(cluster, "weir_application_stream_behind_seconds", group.join(topic).name))
+
+
+def test_offsets_are_deleted_unless_members_read_them(cluster, kafka):
+    read, left = kafka.create_topic(), kafka.create_topic(2)
+    group = Group(kafka).join(read).commit(read, 1).commit(left, 2, 3)
+
+    def delete(who, **topics):
+        reply = who.call("OffsetDelete", topics=[{"name": name, "partitions": [{"partition_index": p} for p in which]} for name, which in topics.items()])
+        return reply.error_code or [p.error_code for topic in reply.topics for p in topic.partitions]
+    assert delete(group, **{read: [0], "missing": [0], left: [1, 7]}) == [SUBSCRIBED, UNKNOWN_TOPIC, 0, UNKNOWN_TOPIC]
+    assert group.offsets(read) + group.offsets(left, 2) == [1, 2, -1]
+    assert delete(group.leave(), **{read: [0]}) == [0] and group.offsets(read) == [-1]
+    app(cluster, "undo", group.name)
+    assert group.offsets(read) == [1]
+    assert delete(Group(kafka), **{read: [0]}) == GROUP_NOT_FOUND
+
+
+def test_a_partition_with_records_and_no_owner_is_a_finding(cluster, kafka):
+    topic = kafka.create_topic(3)
+    produce(kafka, topic, [b"a", b"b"], partition=1)
+    group = Group(kafka).join(topic, partitions=(0,))
+    found = poll("health names it", 60, lambda: finding(cluster, "app_idle", group.name))
+    assert "1 of 3 partitions: 2 records wait" in found["what"] and "rebalance" in found["what_to_do"]
+    assert [bool(row["stuck"]) for row in app(cluster, "describe", group.name)["leases"]] == [False, True, False]
+    group.join(topic, partitions=(0, 1, 2), note=b"all")
+    poll("an owner ends the finding", 30, lambda: not finding(cluster, "app_idle", group.name))
 
 
 def test_short_lived_groups_are_only_listed(cluster, kafka):

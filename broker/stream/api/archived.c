@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/minmax.h"
+#include "broker/stream/api/expiry.h"
 #include "broker/stream/api/reply.h"
 
 struct archived_read {
@@ -125,6 +126,9 @@ void api_read_trimmed(struct api *api, struct session_call *call, struct shard *
                       const struct wish *wish)
 {
     const struct shard_retention retention = shard_retention(shard);
+    if (!wish->is_fetch && !retention.is_unknown) {
+        api_note_passed(shard, wish->offset);
+    }
     if (wish->is_fetch || (retention.local_s == 0 && !retention.is_unknown)) {
         session_reply_error(call, STATUS_EXPIRED, NULL,
                             "offset %llu is no longer kept: the shard begins at %llu",

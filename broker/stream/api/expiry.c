@@ -1,5 +1,7 @@
 #include "broker/stream/api/expiry.h"
 
+#include "broker/stream/shard/archive.h"
+
 /* False: there are control batches only. */
 static bool first_records(const struct bytes *pieces, uint32_t piece_count,
                           struct batch_header *out)
@@ -16,18 +18,32 @@ static bool first_records(const struct bytes *pieces, uint32_t piece_count,
     return false;
 }
 
-bool api_reject_expired(struct session_call *call, const struct shard *shard,
-                        const struct bytes *pieces, uint32_t piece_count)
+bool api_reject_expired(struct session_call *call, struct shard *shard, const struct bytes *pieces,
+                        uint32_t piece_count)
 {
     /* The gateway skips such records itself, and tells its clients nothing of them. */
-    uint64_t horizon_ms = call->caller.role == RPC_ROLE_BROKER ? 0 : shard_horizon_ms(shard);
+    const bool skips_itself = call->caller.role == RPC_ROLE_BROKER;
+    uint64_t horizon_ms = shard_horizon_ms(shard);
     struct batch_header h;
     if (horizon_ms == 0 || !first_records(pieces, piece_count, &h) ||
-        h.append_ms + API_EXPIRY_GRACE_MS >= horizon_ms) {
+        h.append_ms + (skips_itself ? 0 : API_EXPIRY_GRACE_MS) >= horizon_ms) {
+        return false;
+    }
+    shard_note_refusal(shard, (struct shard_refusal){.offset = batch_end(&h)});
+    if (skips_itself) {
         return false;
     }
     session_reply_error(call, STATUS_EXPIRED, NULL,
                         "the records at offset %llu have passed the stream's retention",
                         (unsigned long long)h.base_offset);
     return true;
+}
+
+void api_note_passed(struct shard *shard, uint64_t offset)
+{
+    const uint64_t first = shard_first(shard);
+    if (offset < first &&
+        (first > shard->log_start || offset < shard_log_dropped_end(shard->log))) {
+        shard_note_refusal(shard, (struct shard_refusal){.offset = offset + 1});
+    }
 }

@@ -7,6 +7,9 @@
 enum { API_EXPIRY_GRACE_MS = 60 * 1000 };
 
 /* Answers a READ with EXPIRED if the whole batches in `pieces`, which it would get, begin with
- * expired records. False: the call is not answered. */
-bool api_reject_expired(struct session_call *call, const struct shard *shard,
-                        const struct bytes *pieces, uint32_t piece_count);
+ * expired records. False: the call is not answered. Either way, it notes the refusal. */
+bool api_reject_expired(struct session_call *call, struct shard *shard, const struct bytes *pieces,
+                        uint32_t piece_count);
+
+/* Notes that a reader has asked for an offset before the shard's first, if a record was there. */
+void api_note_passed(struct shard *shard, uint64_t offset);

@@ -97,6 +97,11 @@ static void fail(struct fetch_item *item, enum status status)
     bool is_unreadable = status != STATUS_NOT_LEADER && status != STATUS_UNSUPPORTED &&
                          status != STATUS_STALE && status != STATUS_OUT_OF_ORDER &&
                          status != STATUS_EXPIRED && status != STATUS_INVALID;
+    struct shard *passed =
+        status == STATUS_EXPIRED ? shards_find(f->api->options.shards, item->shard) : NULL;
+    if (passed != NULL) {
+        shard_note_refusal(passed, (struct shard_refusal){.ordinal = item->ordinal + 1});
+    }
     item->phase = FETCH_DONE;
     item->status = item->records.size > 0 ? STATUS_OK : status;
     f->until_ms = min_u64(f->until_ms, is_unreadable ? now_ms_of(f) + FAILED_WAIT_MS : 0);

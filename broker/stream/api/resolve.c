@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "base/minmax.h"
-#include "broker/stream/api/internal.h"
+#include "broker/stream/api/expiry.h"
 #include "lib/archive/local.h"
 
 /* The search for the first batch that was appended at a time or later. */
@@ -88,9 +88,10 @@ static void beyond_confirmed(struct api *api, struct session_call *call, struct 
 }
 
 /* "Beyond the newest record" is for those to say who know what is newest. */
-static void reply_offset(struct api *api, struct session_call *call, const struct shard *shard,
+static void reply_offset(struct api *api, struct session_call *call, struct shard *shard,
                          uint64_t offset)
 {
+    api_note_passed(shard, offset);
     if (shard->open && offset > shard->commit) {
         api_confirm(api, call, shard, offset, beyond_confirmed);
     } else {

@@ -1,8 +1,11 @@
 /* What those who watch a shard are told of it. */
+#include "base/minmax.h"
+#include "broker/stream/shard/archive.h"
 #include "broker/stream/shard/gaps.h"
 #include "broker/stream/shard/internal.h"
 
 enum { FOLLOWER_ALLOWANCE_MS = 500 }; /* for the way there and back, and its sync */
+enum { REFUSALS_TOGETHER_MS = 3000 };
 
 uint64_t shards_two_copies(const struct shards *set)
 {
@@ -50,6 +53,39 @@ void shard_observe(struct shard *shard, struct shard_counters *out)
     shard->counted = *now;
     observe_commit(shard);
     shard_mark(shard, SHARD_TASK_REPLICATION);
+}
+
+/* Readers that are passed together come one after another. The time of the first one counts. */
+void shard_note_refusal(struct shard *shard, struct shard_refusal refusal)
+{
+    struct shard_refusal *last = &shard->refusal;
+    if (refusal.offset <= last->offset && refusal.ordinal <= last->ordinal) {
+        return;
+    }
+    if (last->ms == 0 || clock_of(shard) > last->ms + REFUSALS_TOGETHER_MS) {
+        last->ms = clock_of(shard);
+    }
+    last->offset = max_u64(last->offset, refusal.offset);
+    last->ordinal = max_u64(last->ordinal, refusal.ordinal);
+    shard_mark(shard, SHARD_TASK_SIZES);
+}
+
+struct shard_refusal shard_last_refusal(const struct shard *shard)
+{
+    struct shard_refusal last = shard->refusal;
+    last.ms = last.ms == 0 ? 0 : since(clock_of(shard), last.ms);
+    return last;
+}
+
+uint64_t shard_removed_end(const struct shard *shard)
+{
+    const uint64_t first = shard_first(shard);
+    if (first > shard->log_start) {
+        return first; /* the floor */
+    }
+    return first == shard->log_start && shard_log_dropped_end_is_exact(shard->log)
+               ? shard_log_dropped_end(shard->log)
+               : 0;
 }
 
 static struct gap_source gap_source_of(const struct shard *shard)

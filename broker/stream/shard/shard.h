@@ -118,6 +118,14 @@ struct shard_observer {
     void (*on_change)(struct shard_observer *observer, bool is_gone);
 };
 
+/* The newest record that a reader has asked for in vain, because it was no longer kept. From this the
+ * controllers learn of a consumer that skips such records, and commits before they look at it. */
+struct shard_refusal {
+    uint64_t offset,
+        ordinal; /* where that record ends, for each kind of reader; 0: there was none */
+    uint64_t ms;
+};
+
 /* Read by everyone, written by this folder only. */
 struct shard {
     struct shards *set;
@@ -183,6 +191,7 @@ struct shard {
     struct shard_counters counted; /* shard_observe() has told so much of them */
     uint64_t commit_seen, seen_ms; /* the commit at an observation, and when that was */
     uint64_t commit_before;        /* at the one before */
+    struct shard_refusal refusal;  /* `ms` is on the clock here */
 
     struct list puts, readers; /* puts by rising end */
     uint32_t put_count, reader_count;
@@ -377,6 +386,14 @@ NODISCARD enum status shard_producers_at(struct shard *shard, uint64_t base, str
 /* About once a second: what was counted since the last call (of iterator_age_ms the newest), and
  * which commit all replicas should reach soon. */
 void shard_observe(struct shard *shard, struct shard_counters *out);
+
+/* Notes a refusal. Its `ms` is ignored. */
+void shard_note_refusal(struct shard *shard, struct shard_refusal refusal);
+/* What was noted; `ms` is how long ago. */
+struct shard_refusal shard_last_refusal(const struct shard *shard);
+/* Where a record ends that is no longer kept; 0: none is known to. shard_first() does not tell that,
+ * because only control batches may lie between it and a reader. */
+uint64_t shard_removed_end(const struct shard *shard);
 
 /* What a leader says of its replicas. Whole: it is open, and no voter lags. */
 struct shard_lack {

@@ -23,6 +23,8 @@ struct lag_shard {
     uint64_t reported_ms; /* by any clock: it is only stored */
     bool has_ordinals;    /* it is a partition of a Kafka topic, with these offsets of Kafka's: */
     uint64_t first_ordinal, next_ordinal;
+    /* As in ShardSize. `refused_ms` is the time until `reported_ms`. */
+    uint64_t removed_end, refused_offset, refused_ordinal, refused_ms;
 };
 
 struct lag;

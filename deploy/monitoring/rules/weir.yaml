@@ -244,7 +244,7 @@ groups:
           description: 'Records that are not read expire.'
       - alert: WeirRecordsExpireUnread
         # Way out: Find the lagging shards with `weirctl app describe`, and start workers. If they cannot catch up in time, first extend the retention, which also applies to existing records. Remove an unused application with `weirctl app delete`.
-        expr: 'max by (stream) (weir_stream_retention_seconds) - on (stream) group_right max by (application, stream) (weir_lease_behind_seconds) < on (stream) group_left 0.6 * max by (stream) (weir_stream_retention_seconds)'
+        expr: 'max by (stream) (weir_stream_retention_seconds) - on (stream) group_right max by (application, stream) (weir_application_stream_behind_seconds or weir_lease_behind_seconds) < on (stream) group_left 0.6 * max by (stream) (weir_stream_retention_seconds)'
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -290,6 +290,14 @@ groups:
         annotations:
           summary: '{{ $labels.flow }} keeps rebalancing'
           description: 'Run weirctl health.'
+      - alert: WeirCommitsThrottled
+        # Way out: Let the consumers commit less often, or raise `kafka-user-commits` at the controllers.
+        expr: 'sum(rate(weir_kafka_commits_throttled_total[2m])) > 0'
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "commits of Kafka's groups are throttled"
+          description: 'They wait or fail, so their groups repeat more records after a restart.'
       - alert: WeirFlowRejects
         # Way out: `weirctl health` gives the reason. Correct the flow or its input. See [counts](counts.md#findings).
         expr: 'max by (flow) (weir_flow_unhealthy{reason="rejecting"})'

@@ -407,6 +407,17 @@ TEST(a_compacted_topic_is_a_finding_from_one_gib)
     assert_string_equal(judge.finding[0].name, "large");
 }
 
+TEST(so_is_any_other_stream_without_a_bound)
+{
+    begin();
+    judge_resources(&judge, "controller-1",
+                    "weir_stream_unbounded_bytes{stream=\"large\"} 1073741824\n"
+                    "weir_stream_unbounded_bytes{stream=\"small\"} 1073741823\n");
+    assert_int_equal(judge.count, 1);
+    assert_string_equal(judge.finding[0].code, "stream_unbounded");
+    assert_string_equal(judge.finding[0].name, "large");
+}
+
 #define ROUND_TRIP(peer, seconds) "weir_peer_round_trip_seconds{peer=\"" peer "\"} " seconds "\n"
 
 TEST(a_far_broker_is_named_and_its_peers_are_not)

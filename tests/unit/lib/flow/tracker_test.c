@@ -143,6 +143,64 @@ TEST(records_that_expire_unread_are_dropped)
     assert_int_equal(facts->dropped, 4);
 }
 
+static void begin_at(uint64_t next)
+{
+    begin((struct flow_lane){.place = {.is_known = true, .is_reported = true, .next = next}});
+}
+
+static uint64_t dropped_at(uint64_t next)
+{
+    lane.position = lane.place.next = next;
+    (void)after(1);
+    lane.place.refused_ms += 1000;
+    return facts->dropped;
+}
+
+TEST(a_lane_that_moves_below_the_first_record_has_lost_some)
+{
+    begin_at(10);
+    lane.place.removed = 10;
+    assert_int_equal(dropped_at(10), 0);
+    lane.place.removed = 50;
+    assert_int_equal(dropped_at(11), 1);
+    assert_true(flow_is_dropping(facts));
+    assert_int_equal(dropped_at(12), 1);
+    lane.place.removed = 90;
+    assert_int_equal(dropped_at(60), 2);
+}
+
+TEST(a_jump_is_a_loss_only_if_a_reader_was_refused_before_it)
+{
+    begin_at(10);
+    assert_int_equal(dropped_at(10), 0);
+    lane.place.removed = 50; /* it has deleted what it had read */
+    assert_int_equal(dropped_at(50), 0);
+
+    assert_int_equal(dropped_at(90), 0); /* the leader's report comes after the commit */
+    lane.place.refused = 56;
+    lane.place.refused_ms = 1500;
+    assert_int_equal(dropped_at(91), 1);
+    assert_int_equal(dropped_at(92), 1);
+
+    lane.place.refused = 100; /* another reader, after this one's commit */
+    lane.place.refused_ms = 100;
+    lane.place.still_ms = 200;
+    assert_int_equal(dropped_at(150), 1);
+    lane.place.still_ms = 0;
+    assert_int_equal(dropped_at(151), 1);
+}
+
+TEST(a_loss_from_before_the_first_sample_is_dated_back)
+{
+    begin_at(10);
+    lane.place.is_reported = false;
+    assert_int_equal(dropped_at(10), 0);
+    lane.place.is_reported = true;
+    lane.place.removed = 50;
+    assert_int_equal(dropped_at(10), 1);
+    assert_false(flow_is_dropping(facts));
+}
+
 TEST(a_round_with_too_many_flows_is_incomplete)
 {
     begin((struct flow_lane){0});
