@@ -173,6 +173,8 @@ OTHERS = {
     ("README.md", "docker build"): "needs a Docker Engine: tests/deploy/compose",
     ("README.md", "helm install"): "needs a Kubernetes: tests/deploy/kubelet",
     (KAFKA, "deploy/local/weir-local up"): "starts the cluster that this page is given",
+    ("docs/using/from-kafka.md", "clusters="): "needs Kafka and MirrorMaker: tests/system/test_kafka_mirror.py",
+    ("docs/using/from-kafka.md", "weir->kafka"): "needs Kafka and MirrorMaker: tests/system/test_kafka_mirror.py",
     (KAFKA, "bootstrap.servers="): "needs Java: tests/system/test_kafka_clients.py",
     ("docs/using/localstack.md", ""): "tests/system/test_dev_emulation.py, and with Docker tests/deploy/dev_image",
     ("docs/using/python.md", ""): "needs the wheel: tests/python/test_python_programs.py",
