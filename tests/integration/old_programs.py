@@ -12,6 +12,7 @@ import sys
 from cluster import TREE, Skipped, expect, making, run_all
 
 SERVERS = ("weir-broker", "weir-controller")
+FIRST_IN_CI = "4366f038"  # a new machine builds the last release in each run of CI, and a unity build is the quickest
 # The programs of workers and the console, by the source folder that shows that a release has them.
 WORKERS = {"delivery": "weir-delivery", "analytics": "weir-analyst", "archivist": "weir-archivist", "console": "weir-console"}
 
@@ -42,10 +43,10 @@ def includes(release, earlier):
                           check=False).returncode == 0
 
 
-def compile_programs(source, build, programs):
+def compile_programs(source, build, programs, options=()):
     """Builds them in the quickest way, and returns their directory. Warnings are off: a release cannot follow newer compilers."""
     configure = ["cmake", "-S", source, "-B", build, "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Debug", "-DCMAKE_C_FLAGS_DEBUG=-w -pipe",
-                 "-DWEIR_TESTS=OFF"]
+                 "-DWEIR_TESTS=OFF", *options]
     if shutil.which("ccache"):
         configure.append(f"-DCMAKE_C_COMPILER_LAUNCHER=env;CCACHE_BASEDIR={os.path.commonpath([source, build])};CCACHE_DEPEND=1;ccache")
     jobs = len(os.sched_getaffinity(0))
@@ -76,7 +77,8 @@ def programs_of(release):
             extract(commit, source)
             workers = [program for folder, program in WORKERS.items()
                        if any(os.path.isdir(os.path.join(source, parent, folder)) for parent in ("", "apps"))]
-            os.rename(compile_programs(source, os.path.join(work, "build"), ["weir", "weirctl", *SERVERS, *workers]), programs)
+            options = ["-DWEIR_UNITY=ON"] if includes(commit, FIRST_IN_CI) else []
+            os.rename(compile_programs(source, os.path.join(work, "build"), ["weir", "weirctl", *SERVERS, *workers], options), programs)
             shutil.rmtree(work)
     return programs
 
