@@ -6,6 +6,7 @@
  * would (tests/harness/power.py); removed and replaced files are kept by hard links in
  * $BAD_DISK_KEEP until then. The caches of the kernel survive a killed process, so this is the only
  * difference between the two. Without $BAD_DISK_LOG, the disk only fails and dawdles.
+ * With $BAD_DISK_ONLY, it watches only the paths that contain that text.
  *
  *     $BAD_DISK_CONTROL/eio         exists: writes and syncs fail with EIO
  *     $BAD_DISK_CONTROL/eio-write   exists: writes do, syncs succeed
@@ -59,7 +60,7 @@ struct entry {
 
 static struct {
     pthread_mutex_t lock;
-    char root[PATH_MAX];
+    char root[PATH_MAX], only[PATH_MAX];
     int log, eio;
     uint64_t at, kept;
     _Atomic uint64_t written, passed; /* bytes; those that a sync has waited for */
@@ -104,6 +105,7 @@ __attribute__((constructor)) static void begin(void)
     char path[PATH_MAX];
     REAL("open", open_fn)
     setting("BAD_DISK_ROOT", disk.root);
+    setting("BAD_DISK_ONLY", disk.only);
     setting("BAD_DISK_KEEP", disk.keep);
     setting("BAD_DISK_CONTROL", disk.control);
     if (disk.root[0] != '\0' && setting("BAD_DISK_LOG", path)[0] != '\0') {
@@ -193,7 +195,8 @@ static bool is_watched(int fd)
 static bool is_below(const char *path)
 {
     size_t size = strlen(disk.root);
-    return size > 0 && strncmp(path, disk.root, size) == 0 && path[size] == '/';
+    return size > 0 && strncmp(path, disk.root, size) == 0 && path[size] == '/' &&
+           strstr(path, disk.only) != NULL;
 }
 
 /* With the lock held. A log that cannot be written makes the test worthless: the process ends. */

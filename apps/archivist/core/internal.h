@@ -118,8 +118,12 @@ NODISCARD enum status upload_piece(struct archive_job *job, struct chain *chain)
  * FENCED: the repair has to begin again. */
 NODISCARD enum status upload_during_repair(struct archive_job *job);
 
-/* ---- pack.c ---- */
+/* ---- pack_load.c ---- */
 
+/* Appends the fragments in a pack's directory. `body` must be empty, and gets the pack's beginning.
+ * CORRUPT: the directory is damaged. */
+NODISCARD enum status pack_read_directory(struct archive_job *job, const char *name,
+                                          struct buf *body, struct buf *out);
 /* Appends a pack's fragments, by its directory or else by its batches. */
 NODISCARD enum status pack_get_directory(struct archive_job *job, const char *name,
                                          struct buf *out);
@@ -131,6 +135,35 @@ NODISCARD enum status packs_check_withheld(struct archive_job *job,
 /* Appends as much of it as its pack has, unchecked. */
 NODISCARD enum status pack_get_fragment(struct archive_job *job, const struct archive_packs *packs,
                                         const struct archive_packed *packed, struct buf *out);
+
+/* ---- join.c ---- */
+
+/* A pack that a worker has written. */
+struct archive_pack_receipt {
+    uint64_t attempt, time_ms, bytes;
+    uint64_t first, last; /* the attempts of the packs that it was joined from; 0: it was not */
+    uint32_t level;       /* only packs of one level are joined, into one of the next */
+};
+
+/* A joined pack whose sources are still in the store. */
+struct archive_replacement {
+    struct archive_pack_receipt joined;
+    uint64_t time_ms;
+    struct buf sources;  /* of struct archive_pack_receipt */
+    struct buf left_out; /* of struct archive_fragment: what the sources have, and it has not */
+};
+void replacement_release(struct archive_replacement *replacement);
+
+struct archive_name receipt_name(const struct archive_shelf *shelf,
+                                 const struct archive_pack_receipt *receipt);
+/* Writes a pack in place of the first *count sources, and lowers *count if it has no room for more or
+ * the next is damaged. With less than two, nothing is written. `level` of the result is 0. */
+NODISCARD enum status join_packs(struct archive_job *job, struct archive_shelf *shelf,
+                                 const struct archive_pack_receipt *sources, size_t *count,
+                                 struct archive_replacement *out);
+/* Reads all that replaces the sources. Damage: they must stay. */
+NODISCARD enum status join_verify(struct archive_job *job, const struct archive_shelf *shelf,
+                                  const struct archive_replacement *replacement);
 
 /* ---- cut.c ---- */
 

@@ -55,6 +55,10 @@ struct archive_io {
     enum status (*list_lines)(void *context, archive_visit *visit, void *visitor,
                               struct error *error);
 
+    /* A restore will get these ranges, many times and in parts. It fetches them at once and keeps them,
+     * as far as it can. May be NULL. */
+    void (*hold)(void *context, const struct archive_block *blocks, size_t count);
+
     /* ---- the store, through the cache ---- */
 
     /* Appends `size` bytes from `at` in the block. CORRUPT: the object is too short for the block. */

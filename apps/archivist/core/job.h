@@ -100,7 +100,6 @@ struct archive_packs {
         size_t pack;
     } * fragments; /* by shard and begin */
     size_t fragment_count, fragment_capacity;
-    uint64_t bytes;               /* of the packs that they are in */
     struct archive_name withheld; /* the newest that could not be read; or "" */
 };
 /* Only those that RESTORING rows lack, from all lines. It needs no row or tenure. */
@@ -139,15 +138,35 @@ uint64_t archive_pack_bytes(const struct archive_pack *pack);
 NODISCARD enum status archive_pack_write(struct archive_job *job, struct archive_pack *pack,
                                          uint64_t worker, uint64_t attempt);
 
-/* A pack that a worker has written in the view's line. */
-struct archive_pack_receipt {
-    uint64_t attempt, time_ms, bytes;
+/* ---- a worker's own packs: no row ---- */
+
+#ifndef ARCHIVE_JOIN_PACKS /* the simulator has fewer */
+#    define ARCHIVE_JOIN_PACKS 60
+#endif
+
+/* What a worker remembers of the packs that it has written in one line. It begins zeroed but for
+ * `worker`. One job at a time may have it. */
+struct archive_shelf {
+    uint64_t worker, line;
+    uint64_t joins;                        /* the attempt of its last joined pack */
+    struct archive_pack_receipt *receipts; /* by attempts */
+    size_t count, capacity;
+    struct archive_replacement *replacements; /* the oldest first */
+    size_t replacement_count, replacement_capacity;
 };
-/* Whether the store has all of these, which are sorted by attempt. NOT_FOUND: one is missing or has
- * another size. */
-NODISCARD enum status archive_packs_check(struct archive_job *job, uint64_t worker,
-                                          const struct archive_pack_receipt *receipts,
-                                          size_t count);
+void archive_shelf_release(struct archive_shelf *shelf);
+
+/* archive_pack_write() has succeeded, with a higher attempt than before. NO_MEMORY. */
+NODISCARD enum status archive_shelf_add(struct archive_shelf *shelf, uint64_t line,
+                                        uint64_t attempt, uint64_t time_ms, uint64_t bytes);
+/* Whether the store has the batches of all packs from the attempt `needed` on (A19). Earlier packs are
+ * forgotten after `keep`. NOT_FOUND: one is missing or has another size. */
+NODISCARD enum status archive_shelf_check(struct archive_job *job, struct archive_shelf *shelf,
+                                          uint64_t needed);
+/* Joins packs into one, if enough have gathered (A62). MORE: call it again. */
+NODISCARD enum status archive_shelf_join(struct archive_job *job, struct archive_shelf *shelf);
+/* Deletes what one joined pack has replaced, if that was long enough ago (A64). MORE: call it again. */
+NODISCARD enum status archive_shelf_sweep(struct archive_job *job, struct archive_shelf *shelf);
 
 /* ---- deleting and scrubbing: no tenure ---- */
 

@@ -48,6 +48,17 @@ struct archive_name archive_pack_name(uint64_t line, uint64_t time_ms, uint64_t 
     return archive_line_prefix(line, "packs", rest);
 }
 
+/* It sorts after all other packs, so a listing of the newest ones has it too. */
+struct archive_name archive_joined_name(uint64_t line, uint64_t time_ms, uint64_t worker,
+                                        uint64_t attempt, uint64_t first, uint64_t last)
+{
+    char rest[100];
+    (void)snprintf(rest, sizeof(rest),
+                   "joined/%013" PRIu64 "-%016" PRIx64 "-%" PRIx64 "-%" PRIx64 "-%" PRIx64, time_ms,
+                   worker, attempt, first, last);
+    return archive_line_prefix(line, "packs", rest);
+}
+
 struct archive_name archive_state_name(uint64_t line, uint64_t time_ms, uint64_t index)
 {
     char rest[100];
@@ -120,6 +131,25 @@ static uint64_t take_number(const char **at)
     uint64_t number = strtoull(*at, &end, 16);
     *at = *end == '\0' ? end : end + 1;
     return number;
+}
+
+bool archive_name_span(const char *name, struct archive_pack_span *out)
+{
+    uint64_t line = archive_name_line(name), time_ms = archive_name_time(name);
+    if (time_ms == 0) {
+        return false;
+    }
+    const char *at = strrchr(name, '/') + 2 + TIME_DIGITS;
+    out->worker = take_number(&at);
+    uint64_t attempt = take_number(&at);
+    out->is_joined = *at != '\0';
+    out->first = out->is_joined ? take_number(&at) : attempt;
+    out->last = out->is_joined ? take_number(&at) : attempt;
+    const struct archive_name same =
+        out->is_joined
+            ? archive_joined_name(line, time_ms, out->worker, attempt, out->first, out->last)
+            : archive_pack_name(line, time_ms, out->worker, attempt);
+    return strcmp(same.text, name) == 0;
 }
 
 /* Reads leniently, and then accepts only what would be written the same way. */

@@ -13,7 +13,8 @@
  *     entry   u64 line, lease, attempt, begin, end, bytes; SHA-256; u64 last_ms, bytes_before,
  *             pieces_before, batch_bytes
  *     pack    u32 count; for each fragment: u64 shard, u64 begin, u64 end, u32 bytes; trailer; then
- *             the batches of all fragments
+ *             the batches of all fragments. In a joined pack, a fragment of 0 bytes stands for
+ *             batches that were left out because pieces have them
  *
  * Format 3 is for objects in which an ordinal is above 0. It adds u64 ordinal_end, u64
  * created_max_ms and u32 epoch to each entry of an index or a node. After a head's tip it adds the
@@ -52,6 +53,9 @@ struct archive_name archive_shard_prefix(uint64_t line, uint64_t shard, const ch
 struct archive_name archive_line_prefix(uint64_t line, const char *folder, const char *rest);
 struct archive_name archive_pack_name(uint64_t line, uint64_t time_ms, uint64_t worker,
                                       uint64_t attempt);
+/* Of a pack that replaces those of its worker with the attempts `first` to `last` (A62). */
+struct archive_name archive_joined_name(uint64_t line, uint64_t time_ms, uint64_t worker,
+                                        uint64_t attempt, uint64_t first, uint64_t last);
 struct archive_name archive_state_name(uint64_t line, uint64_t time_ms, uint64_t index);
 struct archive_name archive_marker_name(uint64_t line);
 
@@ -67,6 +71,14 @@ uint64_t archive_name_line(const char *name);
 uint64_t archive_name_shard(const char *name);
 /* When a pack or a state was written, or the time of a cut; 0: it is none of them. */
 uint64_t archive_name_time(const char *name);
+
+/* The attempts of one worker whose batches a pack has. */
+struct archive_pack_span {
+    uint64_t worker, first, last;
+    bool is_joined;
+};
+/* False: it is not the name of a pack. */
+bool archive_name_span(const char *name, struct archive_pack_span *out);
 
 /* The last log entry in a state, or the one that a cut needs; 0: it is neither. */
 uint64_t archive_name_index(const char *name);

@@ -251,7 +251,7 @@ static enum status sweep_pack(void *context, const char *name, uint64_t bytes)
         }
     }
     for (size_t i = 0; status == STATUS_OK && i < directory.size / sizeof(*fragments); i++) {
-        status = verify_pieces(sweep, &fragments[i]);
+        status = fragments[i].bytes == 0 ? STATUS_OK : verify_pieces(sweep, &fragments[i]);
     }
     return status == STATUS_OK ? job_remove(job, name) : job_is_damage(status) ? STATUS_OK : status;
 }

@@ -84,8 +84,7 @@ static enum status make_cut(struct cutter *c, struct lane *lane)
 {
     struct worker *worker = c->worker;
     uint64_t flush_ms = worker->view.now_ms, index = worker->needed_index, line = c->job.view.line;
-    /* After an outage of the store, all shards seem stuck while they catch up. */
-    if (c->held_ms == 0 || worker->failing_since_ms != 0) {
+    if (c->held_ms == 0) {
         c->held_ms = clock_steady_ms() + ARCHIVE_STUCK_MS;
     }
     enum flushed flushed = cuts_flush(worker, flush_ms, cut_waits, c);
@@ -124,7 +123,7 @@ void cuts_write(struct lane *lane)
         if (status != STATUS_OK && status != STATUS_CANCELLED) {
             trace(TRACE_INFO, "archive", "a cut: %s", c.job.error.text);
         }
-        if (status != STATUS_OK) {
+        if (status != STATUS_OK) { /* after an outage of the store, shards get time to catch up */
             c.held_ms = worker->cut_began_ms = 0;
             not_before_ms = clock_steady_ms() + CUT_RETRY_MS;
         }

@@ -139,6 +139,8 @@ static void stop(void *context)
     IDMAP_FOR_EACH (node, &worker->slots) {
         slot_remove(worker, CONTAINER_OF(node, struct slot, by_shard));
     }
+    spool_free(worker->spool);
+    buf_release(&worker->written_packs);
     cache_free(worker->cache);
 }
 

@@ -2,7 +2,6 @@
 #include <stdlib.h>
 
 #include "apps/archivist/server/worker.h"
-#include "base/array.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/minmax.h"
@@ -10,7 +9,6 @@
 
 enum {
     BUSY_BYTES = 4 * 1024 * 1024, /* a shard with so much is left to its next piece */
-    ROUNDS_PER_CHECK = 5,
     FLUSH_RETRY_MS = 1000,
 };
 
@@ -27,9 +25,7 @@ struct round {
     struct packed *packed;
     size_t count;
     uint64_t attempt;
-    uint64_t packs_forgotten;              /* the worker's, when the round began */
-    struct archive_pack_receipt *receipts; /* of the packs that a restore may need */
-    size_t receipt_count, receipt_capacity;
+    uint64_t packs_forgotten; /* the worker's, when the round began */
 };
 
 void rounds_forget_packs(struct worker *worker)
@@ -50,26 +46,33 @@ static bool needs_packs(const struct slot *slot)
            slot->cursor.end > slot->row.tip.end;
 }
 
+uint64_t rounds_oldest_needed(const struct worker *worker)
+{
+    uint64_t oldest = UINT64_MAX;
+    IDMAP_FOR_EACH (node, &worker->slots) {
+        const struct slot *slot = CONTAINER_OF(node, struct slot, by_shard);
+        oldest = slot->is_mine && needs_packs(slot) ? min_u64(oldest, slot->first_pack) : oldest;
+    }
+    return oldest;
+}
+
 /* Without the lock. */
 static bool write_pack(struct round *round)
 {
     struct worker *worker = round->lane->worker;
-    const struct archive_pack_receipt receipt = {.attempt = ++round->attempt,
-                                                 .time_ms = round->job.view.now_ms,
-                                                 .bytes = archive_pack_bytes(&round->pack)};
+    const struct written_pack receipt = {.line = round->job.view.line,
+                                         .attempt = ++round->attempt,
+                                         .time_ms = round->job.view.now_ms,
+                                         .bytes = archive_pack_bytes(&round->pack)};
     enum status status =
         archive_pack_write(&round->job, &round->pack, worker->process->nonce, receipt.attempt);
-    if (status == STATUS_OK && receipt.bytes > 0) {
-        if (ARRAY_ROOM(round->receipts, round->receipt_count, round->receipt_capacity)) {
-            round->receipts[round->receipt_count++] = receipt;
-        } else {
-            status = error_set(&round->job.error, STATUS_NO_MEMORY, "out of memory");
-        }
-    }
     if (status != STATUS_OK) {
         trace(TRACE_INFO, "archive", "a pack: %s", round->job.error.text);
     }
     worker_lock(worker);
+    if (status == STATUS_OK && receipt.bytes > 0) {
+        status = buf_append(&worker->written_packs, &receipt, sizeof(receipt));
+    }
     for (size_t i = 0; status == STATUS_OK && i < round->count; i++) {
         struct slot *slot = slot_find(worker, round->packed[i].shard);
         if (slot != NULL && worker->view.line == round->job.view.line &&
@@ -149,41 +152,6 @@ static void run_round(struct round *round, uint64_t since_ms)
     worker_lock(worker);
 }
 
-/* With the lock. */
-static void drop_old_receipts(struct round *round)
-{
-    uint64_t oldest = UINT64_MAX;
-    IDMAP_FOR_EACH (node, &round->lane->worker->slots) {
-        const struct slot *slot = CONTAINER_OF(node, struct slot, by_shard);
-        oldest = slot->is_mine && needs_packs(slot) ? min_u64(oldest, slot->first_pack) : oldest;
-    }
-    ARRAY_SEARCH(size_t, old, round->receipt_count, round->receipts[old].attempt < oldest);
-    if (old > 0) {
-        round->receipt_count -= old;
-        memmove(round->receipts, round->receipts + old,
-                round->receipt_count * sizeof(*round->receipts));
-    }
-}
-
-/* With the lock, which it gives up. Brokers still have what is only in packs (A19). */
-static void check_packs(struct round *round)
-{
-    struct worker *worker = round->lane->worker;
-    drop_old_receipts(round);
-    if (round->receipt_count == 0) {
-        return;
-    }
-    worker_unlock(worker);
-    enum status status = archive_packs_check(&round->job, worker->process->nonce, round->receipts,
-                                             round->receipt_count);
-    worker_lock(worker);
-    if (status == STATUS_NOT_FOUND) {
-        trace(TRACE_WARNING, "archive", "%s: their records are uploaded again",
-              round->job.error.text);
-        rounds_forget_packs(worker);
-    }
-}
-
 /* With the lock, which it gives up. A cluster at rest makes few other requests. */
 static void look_at_store(struct lane *lane)
 {
@@ -203,7 +171,7 @@ void rounds_pack(struct lane *lane)
 {
     struct worker *worker = lane->worker;
     struct round round = {.lane = lane};
-    uint64_t round_ms = 0, tried_ms = 0, rounds = 0;
+    uint64_t round_ms = 0, tried_ms = 0;
     worker_lock(worker);
     for (; !worker_is_stopping(worker); worker_wait(worker)) {
         uint64_t now_ms = worker->view.now_ms, lag_ms = worker->view.lag_ms;
@@ -218,11 +186,7 @@ void rounds_pack(struct lane *lane)
                 look_at_store(lane);
             }
             run_round(&round, round_ms);
-            if (is_due && ++rounds % ROUNDS_PER_CHECK == 0) {
-                check_packs(&round);
-            }
         }
     }
     worker_unlock(worker);
-    free(round.receipts);
 }

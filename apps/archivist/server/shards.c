@@ -130,9 +130,19 @@ uint64_t *slots_own(const struct worker *worker, size_t *out_count)
 
 /* ---- uploading ---- */
 
-/* The packs are listed once for all shards, and kept until the last of them is restored. */
-static enum status restore(struct worker *worker, struct archive_job *job)
+/* With `packs_lock`, while they have no users. */
+static void drop_packs(struct worker *worker)
 {
+    archive_packs_release(&worker->packs);
+    spool_free(worker->spool);
+    worker->spool = NULL;
+    worker->packs_restores = 0;
+}
+
+/* The packs are fetched once for all shards, and kept until the last of them is restored. */
+static enum status restore(struct lane *lane, struct archive_job *job)
+{
+    struct worker *worker = lane->worker;
     if (job->row.state == ARCHIVE_BEHIND) {
         return archive_restore(job, &(struct archive_packs){0});
     }
@@ -142,16 +152,19 @@ static enum status restore(struct worker *worker, struct archive_job *job)
     if (worker->packs_restores != restores && worker->packs_users > 0) {
         status = error_set(&job->error, STATUS_BUSY, "an earlier restore has not ended yet");
     } else if (worker->packs_restores != restores) {
-        archive_packs_release(&worker->packs);
+        drop_packs(worker);
+        lane->spool = worker->spool = spool_new(worker->memory / 2);
         status = archive_packs_load(job, &worker->packs);
         worker->packs_restores = status == STATUS_OK ? restores : 0;
     }
     worker->packs_users += status == STATUS_OK;
+    lane->spool = status == STATUS_OK ? worker->spool : NULL;
     (void)pthread_mutex_unlock(&worker->packs_lock);
     if (status != STATUS_OK) {
         return status;
     }
     status = archive_restore(job, &worker->packs);
+    lane->spool = NULL;
     (void)pthread_mutex_lock(&worker->packs_lock);
     worker->packs_users--;
     worker->packs_restores = status == STATUS_STALE ? 0 : worker->packs_restores;
@@ -163,8 +176,7 @@ static void release_packs(struct worker *worker)
 {
     (void)pthread_mutex_lock(&worker->packs_lock);
     if (worker->packs_users == 0) {
-        archive_packs_release(&worker->packs);
-        worker->packs_restores = 0;
+        drop_packs(worker);
     }
     (void)pthread_mutex_unlock(&worker->packs_lock);
 }
@@ -228,7 +240,7 @@ static void advance(struct lane *lane, struct slot *slot, struct archive_job job
     lane->was_denied = false;
     lane->look_due_ms = 0;
     objects_wait_if_throttled(lane->objects, restores || has_turn);
-    enum status status = restores ? restore(worker, &job) : archive_advance(&job);
+    enum status status = restores ? restore(lane, &job) : archive_advance(&job);
     worker_lock(worker);
     if (has_turn) {
         archive_turn_end(&worker->turns, clock_steady_ms());
@@ -258,6 +270,13 @@ static void advance(struct lane *lane, struct slot *slot, struct archive_job job
                                                   : min_u64(look_ms, RETRY_MS));
 }
 
+/* With the lock. NULL: none is due. */
+static struct slot *due_slot(const struct worker *worker, uint64_t now_ms)
+{
+    return heap_next(&worker->due) > now_ms ? NULL
+                                            : CONTAINER_OF(worker->due.items[1], struct slot, due);
+}
+
 void shards_upload(struct lane *lane)
 {
     struct worker *worker = lane->worker;
@@ -265,14 +284,30 @@ void shards_upload(struct lane *lane)
     worker_lock(worker);
     while (!worker_is_stopping(worker)) {
         uint64_t now_ms = clock_steady_ms(), next_ms = heap_next(&worker->due);
-        struct slot *slot =
-            next_ms > now_ms ? NULL : CONTAINER_OF(worker->due.items[1], struct slot, due);
+        struct slot *slot = due_slot(worker, now_ms);
         struct archive_job job;
         if (slot == NULL) {
             (void)clock_wait(&worker->has_work, &worker->lock,
                              clock_after_ms(min_u64(next_ms - now_ms, LOOK_MS_MAX)));
         } else if ((slot->row.state != ARCHIVE_RESTORING || lines_are_known(worker)) &&
                    lane_begin(lane, slot, &job)) {
+            advance(lane, slot, job);
+        } else {
+            worker_wait(worker);
+        }
+    }
+    worker_unlock(worker);
+}
+
+void shards_restore(struct lane *lane)
+{
+    struct worker *worker = lane->worker;
+    worker_lock(worker);
+    while (!worker_is_stopping(worker)) {
+        struct slot *slot = due_slot(worker, clock_steady_ms());
+        struct archive_job job;
+        if (slot != NULL && slot->row.state == ARCHIVE_RESTORING && lines_are_known(worker) &&
+            lane_begin(lane, slot, &job)) {
             advance(lane, slot, job);
         } else {
             worker_wait(worker);

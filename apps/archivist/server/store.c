@@ -168,7 +168,10 @@ static enum status get(void *context, const char *name, uint64_t from, uint64_t 
     struct lane *lane = context;
     const struct objects_range range = {from, size};
     struct error why;
-    enum status status = size == 0 ? STATUS_OK : get_once(lane, name, range, out, error);
+    if (size == 0 || (lane->spool != NULL && spool_get(lane->spool, name, from, size, out))) {
+        return STATUS_OK;
+    }
+    enum status status = get_once(lane, name, range, out, error);
     bool fails_alone = !is_answer_or_ours(status) && presence_serves_reads(lane);
     if (fails_alone) {
         status = get_once(lane, name, range, out, error);
@@ -362,6 +365,7 @@ void store_connect(struct archive_io *io)
     io->list = list;
     io->list_after = list_after;
     io->list_lines = list_lines;
+    io->hold = spool_hold;
     io->read = read_block;
     io->prefetch = prefetch;
     io->forget = forget;

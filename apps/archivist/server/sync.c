@@ -475,10 +475,12 @@ static void start_lanes(struct worker *worker)
                  {cuts_write, 1},
                  {lines_watch, 1},
                  {rounds_pack, 1},
+                 {upkeep_run, 1},
                  {shards_upload, uploaders},
                  {shards_sweep, 1},
                  {serve_reads, READERS},
-                 {serve_prefetch, PREFETCHERS}};
+                 {serve_prefetch, PREFETCHERS},
+                 {shards_restore, worker->view.is_restoring ? RESTORERS : 0}};
     uint64_t wanted = 0;
     for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
         for (wanted += kinds[i].count; worker->lane_count < wanted; worker->lane_count++) {

@@ -4,8 +4,9 @@
  * thread of its own, a lane:
  *
  *     sync.c     one: asks the active controller for rows, workers and settings
- *     shards.c   a few for the pieces of this worker's shards, and one that sweeps them
- *     rounds.c   one for packs
+ *     shards.c   a few for the pieces of this worker's shards, more for restores, and one that sweeps them
+ *     rounds.c   one that writes packs
+ *     upkeep.c   one that checks, joins and deletes them
  *     state.c    one for the controllers' state
  *     cuts.c     one for cuts
  *     lines.c    one that watches the lines of other clusters
@@ -34,10 +35,11 @@ enum {
     READERS = 8,
     PREFETCHERS = 8,
     UPLOADERS_MAX = 16,
+    RESTORERS = 12,
     STATE_EVERY_LAGS = 5,  /* a state is uploaded at least so often */
     STATE_HELD_MS = 10000, /* and may always wait so long for its records */
     EARLY_MS_MAX = 2000,
-    LANES_MAX = 6 + READERS + PREFETCHERS + UPLOADERS_MAX,
+    LANES_MAX = 7 + RESTORERS + READERS + PREFETCHERS + UPLOADERS_MAX,
     ROOT_BYTES = ARCHIVE_PREFIX_MAX + CLUSTER_ID_TEXT_BYTES + 2,
     STORE_KEY_BYTES = ROOT_BYTES + ARCHIVE_NAME_BYTES,
     UNREAD_MAX = 64,
@@ -87,7 +89,13 @@ struct trouble {
     struct error error;
 };
 
+/* A pack that the lane of upkeep.c has not heard of yet. */
+struct written_pack {
+    uint64_t line, attempt, time_ms, bytes;
+};
+
 struct lane;
+struct spool;
 
 struct worker {
     /* Constant. */
@@ -114,6 +122,7 @@ struct worker {
     struct presence presence;
     uint64_t loss_ms;                /* view.now_ms at the last rounds_forget_packs() */
     uint64_t packs_forgotten;        /* counts rounds_forget_packs(), and the next */
+    struct buf written_packs;        /* of struct written_pack */
     struct archive_turns turns;      /* of long repairs */
     uint64_t slots_forgotten;        /* how often all slots were removed */
     Weir__ArchiveSyncReply *streams; /* the last reply that had them, sorted by id */
@@ -148,6 +157,7 @@ struct worker {
     /* For restores; under `packs_lock`, which is held while they are loaded. */
     pthread_mutex_t packs_lock;
     struct archive_packs packs;
+    struct spool *spool;     /* with their bytes; may be NULL */
     uint64_t packs_restores; /* `restores` when they were loaded; 0: they are not */
     uint32_t packs_users;
 
@@ -171,6 +181,7 @@ struct lane {
     struct objects *objects;
     struct location location;
     uint64_t location_version, line;
+    struct spool *spool;  /* the worker's, while it restores a shard */
     bool was_denied;      /* by a broker, during the current upload */
     uint64_t look_due_ms; /* steady: when its repair next lets the shard upload; 0: not set yet */
     uint64_t old_lines[OLD_LINES_MAX];
@@ -269,6 +280,8 @@ uint64_t slot_safe_ms(const struct worker *worker, const struct slot *slot);
 uint64_t *slots_own(const struct worker *worker, size_t *out_count);
 
 void shards_upload(struct lane *lane);
+/* Uploaders that take only shards to restore, which mostly wait for the store. */
+void shards_restore(struct lane *lane);
 void shards_sweep(struct lane *lane);
 
 /* ---- rounds.c ---- */
@@ -277,6 +290,23 @@ void shards_sweep(struct lane *lane);
  * It may lack other objects too, so the shards are audited. */
 void rounds_forget_packs(struct worker *worker);
 void rounds_pack(struct lane *lane);
+/* With the lock: the attempt of the oldest pack that a restore needs; UINT64_MAX: it needs none. */
+uint64_t rounds_oldest_needed(const struct worker *worker);
+
+/* ---- upkeep.c ---- */
+
+void upkeep_run(struct lane *lane);
+
+/* ---- spool.c: without the lock ---- */
+
+/* NULL: there is no room for one. Beyond `memory` bytes it needs a directory for temporary files. */
+struct spool *spool_new(uint64_t memory);
+void spool_free(struct spool *spool); /* NULL is fine */
+/* As `hold` of struct archive_io, into the lane's spool, which nobody else may be using. */
+void spool_hold(void *context, const struct archive_block *blocks, size_t count);
+/* As `get` of struct archive_io, from any thread. False: it does not have all of that. */
+bool spool_get(const struct spool *spool, const char *name, uint64_t from, uint64_t size,
+               struct buf *out);
 
 /* ---- cuts.c: with the lock, which they give up ---- */
 

@@ -57,7 +57,7 @@ spec:
       volumes:
         - name: run
           emptyDir: {medium: Memory, sizeLimit: 1Mi}
-        - name: tmp
-          emptyDir: {sizeLimit: 16Mi}
+        - name: tmp # a restore keeps packs there
+          emptyDir: {sizeLimit: 20Gi}
         - name: certificates
           secret: {secretName: weir-worker, defaultMode: 0440}

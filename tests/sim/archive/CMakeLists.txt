@@ -3,9 +3,9 @@
 get_target_property(core archivist_core SOURCES)
 list(TRANSFORM core PREPEND ${CMAKE_SOURCE_DIR}/apps/archivist/)
 weir_program(weir_archive_sim
-    SOURCES brokers.c checks.c controllers.c losses.c main.c store.c tasks.c workers.c ${core} ${CMAKE_SOURCE_DIR}/lib/archive/row.c
+    SOURCES brokers.c checks.c controllers.c cuts.c losses.c main.c store.c tasks.c workers.c ${core} ${CMAKE_SOURCE_DIR}/lib/archive/row.c
     LINK base proto_wire)
-target_compile_definitions(weir_archive_sim PRIVATE WEIR_MUTANTS ARCHIVE_NODE_ENTRIES=4)
+target_compile_definitions(weir_archive_sim PRIVATE WEIR_MUTANTS ARCHIVE_NODE_ENTRIES=4 ARCHIVE_JOIN_PACKS=3)
 set_target_properties(weir_archive_sim PROPERTIES OUTPUT_NAME weir-archive-sim)
 
 if(SANITIZE STREQUAL thread) # it has none
@@ -16,7 +16,7 @@ if(SANITIZE)
     return()
 endif()
 # Only seeds that pass without a mutant (tests/steps).
-foreach(mutant RANGE 1 22)
+foreach(mutant RANGE 1 30)
     add_test(NAME sim/archive_without_rule_${mutant} COMMAND weir_archive_sim --count 700 --mutant ${mutant})
     set_tests_properties(sim/archive_without_rule_${mutant} PROPERTIES PASS_REGULAR_EXPRESSION "seed [0-9]+ FAILED")
 endforeach()

@@ -47,7 +47,7 @@ void check_upload(const char *name, struct bytes body)
     const struct archive_fragment *all = (const void *)directory.data;
     for (size_t i = 0; i < directory.size / sizeof(*all); i++) {
         check_batches(name, bytes_of(body.data + all[i].place, all[i].bytes), all[i].begin,
-                      all[i].end);
+                      all[i].bytes > 0 ? all[i].end : all[i].begin);
     }
 }
 
@@ -75,6 +75,7 @@ void check_promise(uint32_t shard, uint64_t safe_ms)
 {
     const struct log *log = &world.logs[shard];
     const struct batch *batch = log->is_up ? log->batches[log->commit] : NULL;
+    world.safe_ms[shard] = max_u64(world.safe_ms[shard], safe_ms);
     while (batch != NULL && batch->commit_ms >= safe_ms) {
         batch = batch->before;
     }
@@ -86,6 +87,7 @@ void check_promise(uint32_t shard, uint64_t safe_ms)
 void check_restored(const struct archive_row *row, const struct batch *tip)
 {
     const struct batch *promised = world.promised[(uint32_t)row->shard];
+    cuts_check_restored(row, tip);
     if (promised != NULL && !world.has_losses && !is_expired(promised) &&
         !is_ancestor(promised, tip)) {
         fail("the restore of shard %u ends at %llx, but %llx was reported as safe",

@@ -5,6 +5,7 @@
 void controllers_changed(struct archive_row *row)
 {
     world.cluster.needed_index = row->changed = ++world.cluster.index;
+    cuts_note_change();
 }
 
 static void add_shard(void)
@@ -141,22 +142,27 @@ void controllers_deliver_late(void)
 
 /* ---- states ---- */
 
-enum status controllers_save_state(struct task *task, struct error *error)
+enum status controllers_put_state(struct task *task, const struct cluster *copy, uint64_t time_ms,
+                                  struct error *error)
 {
-    const struct cluster copy = world.cluster;
-    uint64_t now_ms = world.now_ms;
     struct archive_job job = {.io = &task->io};
     enum status status =
-        copy.line != task->view.line
+        copy->line != task->view.line
             ? error_set(&job.error, STATUS_UNAVAILABLE, "the active controller has changed")
-            : archive_put(&job, archive_state_name(copy.line, now_ms, copy.index).text,
-                          bytes_of(&copy, sizeof(copy)));
-    if (status == STATUS_OK && world.cluster.line == copy.line) {
-        world.state_index = max_u64(world.state_index, copy.index);
-        world.state_ms = max_u64(world.state_ms, now_ms);
+            : archive_put(&job, archive_state_name(copy->line, time_ms, copy->index).text,
+                          bytes_of(copy, sizeof(*copy)));
+    if (status == STATUS_OK && world.cluster.line == copy->line) {
+        world.state_index = max_u64(world.state_index, copy->index);
+        world.state_ms = max_u64(world.state_ms, time_ms);
     }
     *error = job.error;
     return status;
+}
+
+enum status controllers_save_state(struct task *task, struct error *error)
+{
+    const struct cluster copy = world.cluster;
+    return controllers_put_state(task, &copy, world.now_ms, error);
 }
 
 static enum status await_state(void *context, struct error *error)
@@ -213,6 +219,7 @@ static void restore(const struct cluster *backup, bool is_whole)
         controllers_changed(&cluster->rows[i]);
     }
     world.state_index = world.state_ms = 0;
+    memset(world.safe_ms, 0, sizeof(world.safe_ms));
 }
 
 void controllers_restore_backup(void)
@@ -250,6 +257,7 @@ bool controllers_restore_all(void)
         return false; /* nothing is promised yet */
     }
     note("the cluster is lost, and restored from %s", state->name.text);
+    cuts_choose(state->name.text, &backup);
     for (uint32_t i = 0; i < WORKERS; i++) {
         worker_start(&world.workers[i]);
     }

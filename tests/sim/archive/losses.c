@@ -56,8 +56,23 @@ static void withhold_newest(void)
     IDMAP_FOR_EACH (node, &world.objects) {
         struct object *object = CONTAINER_OF(node, struct object, by_name);
         if (object->is_there && object->put_ms + KEEP_MS > world.now_ms &&
-            !is_a(object, "/state/")) {
+            !is_a(object, "/state/") && !is_a(object, "/cuts/")) {
             object->is_there = object->is_withheld = is_a(object, ".piece");
+        }
+    }
+}
+
+/* Only the packs that were replaced then have the newest batches. */
+static void empty_joined(void)
+{
+    note("the joined packs are emptied, and the newest pieces and heads removed");
+    IDMAP_FOR_EACH (node, &world.objects) {
+        struct object *object = CONTAINER_OF(node, struct object, by_name);
+        if (is_a(object, "/joined/")) {
+            object->is_cut = object->is_emptied = true;
+        } else if (object->put_ms + KEEP_MS > world.now_ms &&
+                   (is_a(object, ".piece") || is_a(object, ".head"))) {
+            object->is_there = false;
         }
     }
 }
@@ -75,7 +90,8 @@ static void note_copies(const struct object *object)
         struct batch *batch = batch_at(h.shard, batch_end(&h), h.header_crc);
         bool is_hit =
             weak < at + batch_bytes(&h) && (object->is_cut || (object->is_flipped && weak >= at));
-        if (!is_hit && batch->survival != SOUND_COPY) {
+        bool is_cut_off = world.cut_ms != 0 && h.append_ms > world.cut_ms;
+        if (!is_hit && !is_cut_off && batch->survival != SOUND_COPY) {
             batch->survival = object->is_withheld ? WITHHELD_COPY : SOUND_COPY;
         }
     }
@@ -85,7 +101,8 @@ static void note_survivors(void)
 {
     IDMAP_FOR_EACH (node, &world.objects) {
         const struct object *object = CONTAINER_OF(node, struct object, by_name);
-        if (object->is_there && controllers_know_line(archive_name_line(object->name.text))) {
+        if (object->is_there && !object->is_passed_over &&
+            controllers_know_line(archive_name_line(object->name.text))) {
             note_copies(object);
         }
     }
@@ -259,6 +276,7 @@ static void repair(void)
 void losses_run(void)
 {
     world.has_losses = world.keeps_all = true;
+    world.cut_ms = 0;
     oldest_ms = world.now_ms - min_u64(world.now_ms, world.retention_ms);
     memcpy(logs, world.logs, sizeof(logs));
     memset(was_full, 0, sizeof(was_full));
@@ -273,6 +291,8 @@ void losses_run(void)
     if (once_in(2) && controllers_restore_all()) {
         if (world.seed % 4 == 1) {
             withhold_newest();
+        } else if (world.seed % 4 == 2) {
+            empty_joined();
         }
         note_survivors();
         settle();

@@ -184,6 +184,7 @@ static void run_seed(void)
     world.now_ms = 1000000;
     world.retention_ms = once_in(2) ? rng_between(&world.rng, 10000, 60000) : 1000000;
     world.fault_odds = once_in(3) ? 15 : 150;
+    world.has_cuts = world.seed % 3 == 0;
     controllers_begin();
     for (uint32_t i = 0; i < WORKERS; i++) {
         worker_start(&world.workers[i]);
@@ -221,6 +222,7 @@ static void release_world(void)
 {
     for (uint32_t i = 0; i < WORKERS * LANES; i++) {
         free(world.tasks[i / LANES][i % LANES].stack);
+        archive_shelf_release(&world.tasks[i / LANES][i % LANES].shelf);
     }
     store_release();
     brokers_release();
@@ -244,7 +246,10 @@ static bool print_situations(void)
                                                   "skipped ranges",
                                                   "surviving batches",
                                                   "lost batches",
-                                                  "rows full of ranges"};
+                                                  "rows full of ranges",
+                                                  "batches beyond a cut",
+                                                  "joined packs",
+                                                  "deletions of replaced packs"};
     bool has_all = true;
     for (size_t i = 0; i < SITUATIONS; i++) {
         printf("%s %llu%s", names[i], (unsigned long long)seen[i],

@@ -7,7 +7,7 @@ static struct object *object_of(struct idmap_node *node)
     return node == NULL ? NULL : CONTAINER_OF(node, struct object, by_name);
 }
 
-static struct object *find(const char *name)
+struct object *store_find(const char *name)
 {
     return object_of(idmap_find(&world.objects, archive_worker_hash(name)));
 }
@@ -63,7 +63,7 @@ static enum status send_request(struct task *task, struct late_request request, 
 static enum status put(void *context, const char *name, struct bytes body, struct error *error)
 {
     struct task *task = context;
-    struct object *object = find(name);
+    struct object *object = store_find(name);
     if (task->is_killed) {
         return task_receive(task, STATUS_UNAVAILABLE, error);
     }
@@ -82,7 +82,7 @@ static enum status put(void *context, const char *name, struct bytes body, struc
 
 static enum status remove_object(void *context, const char *name, struct error *error)
 {
-    struct object *object = find(name);
+    struct object *object = store_find(name);
     if (object == NULL) { /* only real workers write markers */
         CHECK(strcmp(name, archive_marker_name(archive_name_line(name)).text) == 0);
         return STATUS_OK;
@@ -106,7 +106,7 @@ static enum status get(void *context, const char *name, uint64_t from, uint64_t 
     if (!reach(context, error)) {
         return STATUS_UNAVAILABLE;
     }
-    const struct object *object = find(name);
+    const struct object *object = store_find(name);
     if (object == NULL || !object->is_there) {
         return task_receive(context, STATUS_NOT_FOUND, error);
     }

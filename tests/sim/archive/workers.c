@@ -21,17 +21,21 @@ void io_connect(struct archive_io *io, struct task *task)
 
 struct archive_view view_of(const struct cluster *cluster, uint64_t now_ms)
 {
-    return (struct archive_view){.now_ms = now_ms,
-                                 .line = cluster->line,
-                                 .lag_ms = LAG_MS,
-                                 .keep_ms = KEEP_MS,
-                                 .old_lines = cluster->old_lines,
-                                 .old_line_count = cluster->old_line_count,
-                                 .owns_old_lines = cluster->owns_old_lines,
-                                 .is_from_archive = cluster->is_from_archive,
-                                 .is_restoring = controllers_are_restoring(cluster),
-                                 .local_ms = LOCAL_MS,
-                                 .retention_ms = world.keeps_all ? UINT64_MAX : world.retention_ms};
+    struct archive_view view = {.now_ms = now_ms,
+                                .line = cluster->line,
+                                .lag_ms = LAG_MS,
+                                .keep_ms = KEEP_MS,
+                                .old_lines = cluster->old_lines,
+                                .old_line_count = cluster->old_line_count,
+                                .owns_old_lines = cluster->owns_old_lines,
+                                .is_from_archive = cluster->is_from_archive,
+                                .is_restoring = controllers_are_restoring(cluster),
+                                .local_ms = LOCAL_MS,
+                                .retention_ms = world.keeps_all ? UINT64_MAX : world.retention_ms};
+    view.has_version_8 = world.seed % 7 != 0;
+    view.is_own_log = world.has_cuts;
+    memcpy(view.restored_cuts, cluster->cuts, sizeof(view.restored_cuts));
+    return view;
 }
 
 void worker_start(struct worker *worker)
@@ -39,6 +43,7 @@ void worker_start(struct worker *worker)
     for (uint32_t lane = 0; lane < LANES; lane++) {
         struct task *task = &world.tasks[worker - world.workers][lane];
         task_kill(task);
+        archive_shelf_release(&task->shelf);
         task->worker = worker;
         task->lane = lane;
         io_connect(&task->io, task);
@@ -131,6 +136,33 @@ static void sweep(struct task *task)
     }
 }
 
+static void tidy_packs(struct task *task, struct archive_job *job)
+{
+    size_t replacements = task->shelf.replacement_count;
+    task->shelf.worker = task->worker->nonce;
+    while (archive_shelf_join(job, &task->shelf) == STATUS_MORE) {
+    }
+    seen[SEEN_JOIN] += task->shelf.replacement_count > replacements;
+    seen[SEEN_REPLACED_SWEPT] += archive_shelf_sweep(job, &task->shelf) == STATUS_MORE;
+}
+
+/* False: it has failed. */
+static bool write_pack(struct task *task, struct archive_job *job, struct archive_pack *pack)
+{
+    uint64_t nonce = task->worker->nonce, attempt = ++task->worker->attempt;
+    uint64_t bytes = archive_pack_bytes(pack), line = job->view.line, now_ms = job->view.now_ms;
+    if (archive_pack_write(job, pack, nonce, attempt) == STATUS_OK) {
+        CHECK(bytes == 0 ||
+              archive_shelf_add(&task->shelf, line, attempt, now_ms, bytes) == STATUS_OK);
+        return true;
+    }
+    struct object *object = store_find(archive_pack_name(line, now_ms, nonce, attempt).text);
+    if (object != NULL) {
+        object->is_passed_over = true;
+    }
+    return false;
+}
+
 static void pack(struct task *task)
 {
     struct worker *worker = task->worker;
@@ -143,8 +175,7 @@ static void pack(struct task *task)
         is_packed[shard] = begin_job(task, shard, &job) && job.row.state == ARCHIVE_ACTIVE &&
                            archive_pack_add(&job, &pack, &cursors[shard]) == STATUS_OK;
     }
-    if (archive_pack_write(&job, &pack, worker->nonce, ++worker->attempt) != STATUS_OK ||
-        !is_in_line(task)) {
+    if (!write_pack(task, &job, &pack) || !is_in_line(task)) {
         return;
     }
     for (uint32_t shard = 0; shard < SHARDS; shard++) {
@@ -153,6 +184,7 @@ static void pack(struct task *task)
             report_safe(task, shard, job.view.now_ms);
         }
     }
+    tidy_packs(task, &job);
 }
 
 static bool is_due(uint64_t *last_ms)
@@ -178,6 +210,10 @@ void worker_run(struct task *task)
         sweep(task);
     } else if (task->lane == LANE_PACK && is_due(&worker->packed_ms)) {
         pack(task);
+    } else if (task->lane == LANE_STATE && world.has_cuts && world.state_index > 0) {
+        if (once_in(2)) {
+            cuts_run(task);
+        }
     } else if (task->lane == LANE_STATE && is_due(&worker->saved_ms)) {
         status_ignore(controllers_save_state(task, &job.error), "it runs again");
     } else if (task->lane == LANE_READ &&

@@ -3,6 +3,7 @@
  *     store.c        loses, delays and repeats requests
  *     brokers.c      each shard's log, with the rules of lib/archive/local.h
  *     controllers.c  the rows, with the rules of lib/archive/row.h; backups and restores
+ *     cuts.c         states that wait for their records, cuts, and restores up to them
  *     workers.c      run the real jobs on rows that may be out of date
  *     tasks.c        a stack for each job, so that it can be frozen at any request
  *     checks.c       what readers and restores must find
@@ -26,6 +27,7 @@ enum {
     WORKERS = 3,
     LINES = 16,
     LATE_MAX = 64,
+    NEEDED_MAX = 1024,
     LOG_BATCHES = 4096,
     BATCH_BYTES = 256,
     LAG_MS = 1000,
@@ -63,6 +65,7 @@ struct cluster {
     uint32_t old_line_count, shard_count;
     bool owns_old_lines, is_from_archive;
     uint64_t lease, index, needed_index;
+    struct archive_cut cuts[ARCHIVE_CUTS_MAX];
     struct archive_row rows[SHARDS]; /* state 0: it has none */
 };
 
@@ -71,6 +74,8 @@ struct object {
     struct archive_name name;
     struct buf body; /* as the workers have written it */
     bool is_there, is_flipped, is_cut, is_withheld;
+    bool is_emptied;     /* with is_cut */
+    bool is_passed_over; /* a pack whose upload has failed, so a joined pack may hide it */
     uint64_t put_ms, deleted_ms;
 };
 
@@ -78,6 +83,8 @@ struct worker {
     struct cluster known;
     uint64_t known_ms, state_ms, nonce, attempt;
     uint64_t frozen_until_ms, packed_ms, saved_ms;
+    struct cluster held; /* a state that waits for its records; line 0: none does */
+    uint64_t held_ms;
     uint64_t settled_ends[SHARDS];
     struct archive_tenure tenures[SHARDS];
     struct archive_swept swept[SHARDS];
@@ -90,7 +97,8 @@ struct task {
     bool is_running, is_killed;
     struct archive_io io; /* its context is the task */
     struct archive_view view;
-    struct cluster known; /* as of its start */
+    struct cluster known;       /* as of its start */
+    struct archive_shelf shelf; /* of LANE_PACK */
     ucontext_t context;
     void *stack;
 };
@@ -103,6 +111,7 @@ struct world {
     bool has_losses; /* losses.c checks the reads */
     bool denies_deletes;
     bool has_long_repairs; /* shards upload during them */
+    bool has_cuts;         /* the stream is one of Weir's own */
     uint32_t fault_odds;   /* one request in so many goes wrong */
 
     struct idmap objects, batches;
@@ -124,6 +133,12 @@ struct world {
     const struct batch *promised[SHARDS]; /* a worker has reported it as safe; or NULL */
     uint64_t highest_first[SHARDS], restored_end[SHARDS];
     bool was_seal_archived;
+    uint64_t safe_ms[SHARDS]; /* the latest that a worker has reported in this line */
+    uint64_t cut_ms;          /* of the last whole restore; 0: it had none */
+    struct needed_change {
+        uint64_t line, index, time_ms;
+    } needed[NEEDED_MAX];
+    uint32_t needed_count;
 
     struct worker workers[WORKERS];
     struct task tasks[WORKERS][LANES];
@@ -146,6 +161,9 @@ enum situation {
     SEEN_SURVIVOR,
     SEEN_LOSS,
     SEEN_FULL_ROW,
+    SEEN_CUT_OFF,
+    SEEN_JOIN,
+    SEEN_REPLACED_SWEPT,
     SITUATIONS
 };
 
@@ -197,13 +215,15 @@ bool task_is_delayed(const struct task *task);
 /* ---- store.c ---- */
 
 void store_connect(struct archive_io *io);
+struct object *store_find(const char *name); /* NULL: it was never written */
 void store_deliver_late(void);
 /* Removes an object of a shard's tree, or flips a byte of it. False: there is none. */
 bool store_damage(void);
 /* The byte that is flipped, or the first that is cut off. */
 static inline uint64_t store_weak_byte(const struct object *object)
 {
-    return object->by_name.key % object->body.size;
+    return object->is_emptied || object->body.size == 0 ? 0
+                                                        : object->by_name.key % object->body.size;
 }
 void store_release(void);
 
@@ -240,7 +260,19 @@ bool controllers_are_restoring(const struct cluster *cluster);
 void controllers_restore_backup(void);
 /* Brokers and controllers are lost. False: the store has no state. */
 bool controllers_restore_all(void);
+enum status controllers_put_state(struct task *task, const struct cluster *copy, uint64_t time_ms,
+                                  struct error *error);
 enum status controllers_save_state(struct task *task, struct error *error);
+
+/* ---- cuts.c ---- */
+
+/* After a change that a cut needs in its state. */
+void cuts_note_change(void);
+/* One turn of LANE_STATE. */
+void cuts_run(struct task *task);
+/* Adds the cut that fetch-state chooses to `backup`, which is the state of that name. */
+void cuts_choose(const char *state, struct cluster *backup);
+void cuts_check_restored(const struct archive_row *row, const struct batch *tip);
 
 /* ---- workers.c ---- */
 
