@@ -21,13 +21,17 @@ MISREPORTED = "GET /streams/{stream}/export", "POST /live/LIVE/tails", "POST /to
 REQUIRED_AFTER_1_0 = {("weir_RedirectDelivery", "kms:Decrypt"), ("iam_UpdateUser", "iam:UpdateUser"), ("iam_UpdateGroup", "iam:UpdateGroup"),
                       *((rule, "weir:ShareTarget") for rule in ("firehose_CreateDeliveryStream", "weir_CreateTarget", "weir_UpdateTarget"))}
 
+# Only 1.2.0 reserved these for operators.
+RESERVED_IN, RESERVED = "4366f038", ("weirctl stream limits {stream} --write-records 7", "PUT /streams/{stream}/limits")
+
 
 def cases():
     for release in (release for release in releases() if commit_of(release)[0]):
         is_first = commit_of(release) == commit_of(FIRST)
         included = {since for since in {call.since for call in CALLS} if includes(release, since)}
+        left_out = MISREPORTED if is_first else RESERVED if commit_of(release) == commit_of(RESERVED_IN) else ()
         for call in CALLS:
-            if call.is_released and call.since in included and not (is_first and call.what.startswith(MISREPORTED)):
+            if call.is_released and call.since in included and not call.what.startswith(left_out):
                 yield pytest.param(release, is_first, call, id=f"{release}-{call}")
 
 
