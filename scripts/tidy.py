@@ -69,7 +69,7 @@ LAYERS = {
     "broker/queue/leader": "lib/access proto/* broker/stream/api broker/queue/catalog broker/storage/crypt broker/stream/history broker/storage/log "
                            "broker/queue/core broker/queue/router lib/team broker/stream/route broker/stream/shard",
     "broker/queue/relay": "proto/schema proto/wire broker/queue/catalog broker/queue/router",
-    "broker/queue/router": "lib/aws proto/net proto/route proto/schema broker/queue/catalog broker/queue/core broker/stream/history broker/stream/route "
+    "broker/queue/router": "lib/aws proto/wire proto/net proto/route proto/schema broker/queue/catalog broker/queue/core broker/stream/history broker/stream/route "
                            "broker/stream/quota",
     "broker/gateway/keys": "lib/aws proto/schema",
     "broker/gateway": "lib/analytics lib/access lib/aws lib/http lib/iam lib/iam/rights proto/codec proto/net proto/route proto/schema proto/wire "
@@ -105,7 +105,7 @@ LAYERS = {
                                 "controller/state/db controller/core/coordinator controller/core/lease controller/core/moves controller/core "
                                 "controller/state lib/kafka_topic",
     "controller/state/watch": "proto/schema controller/state/db controller/core/moves",
-    "controller/context": "lib/access proto/net proto/schema controller/state/command controller/raft lib/iam lib/iam/rights proto/route "
+    "controller/context": "lib/access lib/delivery/spec proto/net proto/schema controller/state/command controller/raft lib/iam lib/iam/rights proto/route "
                           "controller/state controller/state/db controller/core controller/core/scaling controller/state/watch",
     "controller/active": "lib/identity lib/risk lib/access lib/delivery/spec lib/archive lib/iam lib/iam/rights lib/dynamodb proto/wire proto/net proto/schema "
                          "controller/core/balance controller/core/coordinator controller/state/command "
@@ -152,7 +152,7 @@ PARTS = {
                     "lib/objects lib/oidc lib/process lib/topics proto/net lib/gzip lib/record",
     "apps/cli": "lib/flow lib/access lib/analytics lib/archive apps/status lib/topics lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec "
                 "apps/analytics/definition apps/analytics/live lib/usage lib/record lib/record/file lib/gzip lib/sql/plan "
-                "apps/analytics/prepare apps/analytics/tables lib/sql/task client/admin client/reader proto/schema lib/kafka_topic",
+                "apps/analytics/prepare apps/analytics/tables lib/sql/task client/admin client/reader proto/schema proto/wire lib/kafka_topic",
 }
 # Folders whose headers are all public; and everywhere the list of what mutants leave out.
 OPEN = ("lib/kafka_topic",
@@ -168,7 +168,7 @@ PUBLIC = ("lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/sql/value/rules.h",
           "apps/analytics/schedule/coordinator.h", "apps/analytics/schedule/shares.h", "apps/worker/turnstile.h",
           "client/admin/stream_details.h", "client/queue/on_behalf.h", "client/producer/marks.h", "client/producer/strict.h",
           "client/admin/app_group.h", "client/admin/stream_key.h", "client/consumer/memo.h", "lib/function/attempt.h",
-          "client/admin/audit.h", "client/admin/kafka_groups.h", "lib/team/stream_limits.h",
+          "client/admin/audit.h", "client/admin/whole.h", "client/admin/kafka_groups.h", "lib/team/stream_limits.h",
           "broker/stream/api/ordered.h", "broker/stream/shard/ordinals.h",
           "client/admin/empty_shard.h", "controller/active/sizes.h", "controller/active/providers.h", "controller/gateway/key_pairs.h",
           "controller/gateway/verifiers.h",

@@ -1,7 +1,7 @@
 # weir-archivist. The simulator compiles the core once more, with the mutants of lib/archive/mutant.h in it.
 weir_library(archivist_core
     SOURCES core/gaps.c core/job.c core/name.c core/object.c core/pack.c core/read.c core/repair.c core/restore.c core/sweep.c
-            core/copies.c core/cut.c core/ranges.c core/resume.c core/salvage.c core/scrub.c core/tree.c core/upload.c
+            core/claims.c core/copies.c core/cut.c core/ranges.c core/resume.c core/salvage.c core/scrub.c core/tree.c core/upload.c
             core/join.c core/pack_load.c core/shelf.c
     LINK archive proto_wire base)
 weir_library(archivist_cache SOURCES server/cache.c LINK base)
@@ -9,6 +9,6 @@ weir_program(weir-archivist
     SOURCES server/brokers.c server/fetch_state.c server/lane.c server/main.c server/presence.c
             server/rounds.c server/serve.c server/shards.c server/store.c server/sync.c
             server/compare_states.c server/cuts.c server/lines.c server/rewind_state.c server/state.c server/state_file.c
-            server/spool.c server/upkeep.c
+            server/site.c server/spool.c server/upkeep.c
     LINK archivist_core archivist_cache objects worker PkgConfig::SQLITE PkgConfig::UV PkgConfig::ZSTD)
 target_compile_definitions(weir-archivist PRIVATE WEIR_VERSION="${PROJECT_VERSION}")

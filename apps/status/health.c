@@ -13,10 +13,12 @@
 #include "apps/status/prom.h"
 #include "apps/status/risks.h"
 #include "apps/status/rules.h"
+#include "apps/status/site.h"
 #include "base/address.h"
 #include "base/cleanup.h"
 #include "base/minmax.h"
 #include "client/admin/admin.h"
+#include "client/admin/whole.h"
 
 /* Each step ends after so many percent of the total time, and may use what those before it have left. */
 enum {
@@ -243,6 +245,7 @@ static bool check_cluster(const struct health_options *options, const struct wei
     if (archive != NULL) {
         judge_restore(&out->judge, archive);
         judge_archive_problems(&out->judge, archive);
+        judge_site(&out->judge, whole_archive_status(archive));
     }
     bool is_restoring = archive != NULL && archive->shards_restoring > 0;
     weir_archive_free(archive);
@@ -366,6 +369,7 @@ enum weir_status health_check(const struct health_options *options, struct healt
                 check_flows(options, &budget, out);
             }
         }
+        judge_without_site_effects(judge);
         uint32_t ports_ms = (uint32_t)min_u64(time_for_step(&budget, 100), AWS_PORTS_MS);
         out->aws_ports_checked =
             options->tries_aws_ports && aws_ports_check(judge, &out->processes, ports_ms);

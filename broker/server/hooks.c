@@ -2,6 +2,7 @@
 
 #include "base/random.h"
 #include "broker/server/server_internal.h"
+#include "proto/schema/site_rules.h"
 #include "proto/schema/skipped.h"
 
 static uint64_t hook_now_ms(void *context)
@@ -32,6 +33,16 @@ static struct shard_retention hook_retention(void *context, uint64_t shard)
                                     .is_implied = stream->attributes->archive_is_implied,
                                     .is_unknown = may_have_archive &&
                                                   stream->attributes->archive_local_s == 0};
+}
+
+/* The first broker's registration raises the fence, so the metadata must be at least that new. */
+static const char *hook_fence(void *context)
+{
+    struct server_loop *loop = ((const struct group *)context)->loop;
+    const Weir__ClusterSettings *settings = route_settings(loop->view.route);
+    bool may_be_fenced = route_version(loop->view.route) == 0 || settings->archive != NULL;
+    return may_be_fenced && !loop_has_image(loop) ? "the broker does not know the cluster yet"
+                                                  : site_refusal(settings);
 }
 
 static uint64_t hook_skipped_end(void *context, uint64_t shard, uint64_t offset)
@@ -128,6 +139,7 @@ const struct shards_hooks group_shards_hooks = {
     .wall_ms = hook_wall_ms,
     .skipped_end = hook_skipped_end,
     .retention = hook_retention,
+    .fence = hook_fence,
     .expiry_ms = hook_expiry_ms,
     .random = hook_random,
     .wake = hook_wake,

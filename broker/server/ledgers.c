@@ -32,7 +32,8 @@ static struct ledger_replicas replicas(void *context, const struct shard *shard)
         with_space += !disk.full && peers_is_heard(g->peers, others.voters[i].broker);
     }
     return (struct ledger_replicas){
-        .clock_confirmed = retention_clock_is_confirmed(shard, g->peers, cluster_ms(context)),
+        .clock_confirmed = shard_site_refusal(shard) == NULL && /* so nothing expires */
+                           retention_clock_is_confirmed(shard, g->peers, cluster_ms(context)),
         .disk_low = is_any_low,
         .disk_full = own.full || (is_any_full && 2 * with_space <= others.count + 1)};
 }

@@ -5,11 +5,16 @@
 
 enum { HOUSEKEEPING_MS = 1000 };
 
-bool loop_knows_metadata(struct server_loop *l)
+bool loop_has_image(struct server_loop *l)
 {
     l->image_known = l->image_known ||
                      (l->floor_version != 0 && route_version(l->view.route) >= l->floor_version);
-    return l->image_known && doubts_none(&l->doubts);
+    return l->image_known;
+}
+
+bool loop_knows_metadata(struct server_loop *l)
+{
+    return loop_has_image(l) && doubts_none(&l->doubts);
 }
 
 struct group *loop_find_group(const struct server_loop *l, uint32_t disk_gen)

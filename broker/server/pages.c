@@ -7,6 +7,7 @@
 #include "base/trace.h"
 #include "broker/server/metrics.h"
 #include "broker/server/server_internal.h"
+#include "proto/schema/site_rules.h"
 
 /* ---- readiness ---- */
 
@@ -102,7 +103,9 @@ static bool is_serving(void *context, char why[PROCESS_WHY_BYTES])
                        is_leaving ? "it is stopping" : "it does not know the cluster yet");
         return false;
     }
-    return true;
+    const char *refusal = site_refusal(route_settings(s->control->view.route));
+    (void)snprintf(why, PROCESS_WHY_BYTES, "%s", refusal != NULL ? refusal : "");
+    return refusal == NULL;
 }
 
 /* ---- pages ---- */

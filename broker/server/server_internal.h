@@ -248,6 +248,8 @@ void uplink_on_peer_versions(struct server_loop *l, const Weir__Ping *ping);
 NODISCARD enum status loop_open(struct server_loop *l, struct error *error);
 /* Whether the image of the metadata has been current since the start: requests can be routed. */
 bool loop_knows_metadata(struct server_loop *l);
+/* Its metadata has been as new as the broker's first registration. */
+bool loop_has_image(struct server_loop *l);
 /* The group with this disk generation, on any loop; or NULL. */
 struct group *loop_find_group(const struct server_loop *l, uint32_t disk_gen);
 void loop_take_state(struct server_loop *l); /* the control thread's clock and doubts */

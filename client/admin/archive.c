@@ -36,6 +36,14 @@ enum weir_status weir_archive_control(struct weir_client *client,
                                       const struct weir_archive_change *change, uint32_t timeout_ms,
                                       struct weir_error *error)
 {
+    return admin_archive_control(client, change, 0, timeout_ms, error);
+}
+
+enum weir_status admin_archive_control(struct weir_client *client,
+                                       const struct weir_archive_change *change,
+                                       uint64_t max_behind_ms, uint32_t timeout_ms,
+                                       struct weir_error *error)
+{
     if (change->action < WEIR_ARCHIVE_SET || change->action > WEIR_ARCHIVE_SET_NOT_ALL) {
         return handle_error(error, STATUS_INVALID, "unknown action %d", (int)change->action);
     }
@@ -43,6 +51,7 @@ enum weir_status weir_archive_control(struct weir_client *client,
     settings.target = admin_text(change->target);
     settings.bucket = admin_text(change->bucket);
     settings.prefix = admin_text(change->prefix);
+    settings.max_behind_ms = max_behind_ms;
     settings.lag_ms = change->lag_ms;
     settings.keep_ms = change->keep_ms;
     settings.covers_all = change->action == WEIR_ARCHIVE_SET_ALL;
@@ -289,6 +298,7 @@ enum weir_status weir_archive_status(struct weir_client *client, uint32_t timeou
                               .arena = result_arena(archive)};
     enum weir_status status = admin_read(client, &read, timeout_ms, error);
     const Weir__ArchiveStatus *reply = read.reply;
+    ((struct whole_archive *)archive)->status = reply;
     if (status == WEIR_OK && reply->settings != NULL) {
         fill_settings(reply->settings, archive);
         fill_totals(reply, archive);

@@ -4,10 +4,25 @@
 #include <weir/admin.h>
 #include <weir/archive.h>
 
+#include "proto/schema/archive.pb-c.h"
+
 struct whole_archive {
     struct weir_archive archive;
     bool is_withheld;
+    const Weir__ArchiveStatus *status; /* as the controller has sent it */
 };
+
+/* `archive` must be a result of weir_archive_status(). */
+static inline const Weir__ArchiveStatus *whole_archive_status(const struct weir_archive *archive)
+{
+    return ((const struct whole_archive *)archive)->status;
+}
+
+/* weir_archive_control() that can also set ArchiveSettings.max_behind_ms. */
+WEIR_NODISCARD enum weir_status admin_archive_control(struct weir_client *client,
+                                                      const struct weir_archive_change *change,
+                                                      uint64_t max_behind_ms, uint32_t timeout_ms,
+                                                      struct weir_error *error);
 
 /* Around weir_cluster.brokers, so that a copy of the struct has it too. */
 struct whole_brokers {

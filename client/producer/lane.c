@@ -157,7 +157,9 @@ static void batch_failed(struct producer_batch *batch, enum status status)
     } else if (status == STATUS_UNCERTAIN) {
         batch_done(
             batch, status,
-            "timed out waiting for the acknowledgement; the record may or may not be stored");
+            batch->lane->delivery.renumber
+                ? "the shard has lost track of this producer, as after a restore; the record may or may not be stored"
+                : "timed out waiting for the acknowledgement; the record may or may not be stored");
     } else {
         batch_done(batch, status, status_text(status));
     }

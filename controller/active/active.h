@@ -174,3 +174,5 @@ NODISCARD enum status archive_recovery_check(struct controller *c, const Weir__A
 /* IN_USE: ADOPT could delete what another cluster or a newer state needs (A26). */
 NODISCARD enum status archive_adoption_check(const struct controller *c, bool accept_loss,
                                              struct error *error);
+/* A40: the adoption is to stop the other restored clusters that are seen to run. */
+void archive_override_others(struct controller *c);

@@ -11,6 +11,7 @@
 #include "base/idmap.h"
 #include "base/minmax.h"
 #include "base/random.h"
+#include "controller/active/site.h"
 #include "controller/active/stamps.h"
 #include "controller/state/secret/secret.h"
 #include "lib/archive/cut.h"
@@ -209,9 +210,11 @@ static bool take_sync(struct controller *c, const Weir__ArchiveSync *in)
     (void)snprintf(worker->delete_error, sizeof(worker->delete_error), "%s", in->delete_error);
     worker->flush_ms = in->flush_ms;
     const Weir__ArchiveNeighbors *seen = in->neighbors;
-    worker->neighbors = seen == NULL ? (struct archive_neighbors){0}
-                                     : (struct archive_neighbors){seen->line, seen->old_index,
-                                                                  seen->is_old, seen->writes};
+    worker->neighbors =
+        seen == NULL
+            ? (struct archive_neighbors){0}
+            : (struct archive_neighbors){seen->line,         seen->old_index, seen->old_quiet_ms,
+                                         seen->all_quiet_ms, seen->is_old,    seen->writes};
     if (in->has_reports) {
         take_reports(c, worker, in);
     }
@@ -367,6 +370,7 @@ static void reply_sync(struct controller *c, struct session_call *call, const We
     reply.cut_ms = archive_cut_ms(c);
     reply.command_version = watch_settings(c->watch)->command_version;
     add_generation(c, &reply);
+    reply.claims = site_take_look(c, in->look, &arena);
     reply.state = a->state.line != 0 ? &a->state : NULL;
     reply.stored_index = stamps_of_archive(c, a->line);
     reply.applied_index = a->applied_index;

@@ -23,7 +23,7 @@ struct archive_end {
 };
 
 struct archive_neighbors {
-    uint64_t line, old_index;
+    uint64_t line, old_index, old_quiet_ms, all_quiet_ms;
     bool is_old;
     uint32_t writes;
 };

@@ -8,6 +8,7 @@
 #include "controller/active/archive.h"
 #include "controller/active/copies.h"
 #include "controller/active/flows.h"
+#include "controller/active/site.h"
 #include "controller/core/lag/lag.h"
 #include "lib/archive/wire.h"
 
@@ -18,14 +19,20 @@ struct archive_neighbors archive_neighbors(const struct controller *c)
     size_t count = 0;
     const struct archive_worker *workers = archive_workers(c, &count);
     struct archive_neighbors all = {0};
-    uint64_t old_index = 0;
+    uint64_t old_index = 0, old_quiet_ms = 0, all_quiet_ms = 0;
     for (size_t i = 0; i < count; i++) {
         if (archive_worker_is_here(c, &workers[i])) {
             all = workers[i].neighbors.line != 0 && !all.is_old ? workers[i].neighbors : all;
             old_index = max_u64(old_index, workers[i].neighbors.old_index);
+            old_quiet_ms = max_u64(old_quiet_ms, workers[i].neighbors.old_quiet_ms);
+            all_quiet_ms = max_u64(all_quiet_ms, workers[i].neighbors.all_quiet_ms);
         }
     }
     all.old_index = old_index;
+    all.old_quiet_ms = old_quiet_ms;
+    all.all_quiet_ms = all.line == 0 ? all_quiet_ms : 0;
+    all.is_old =
+        all.is_old && !site_has_claimed(watch_settings(c->watch)); /* that is no original */
     return all;
 }
 
@@ -45,10 +52,11 @@ enum status archive_adoption_check(const struct controller *c, bool accept_loss,
                          seen.line);
     }
     if (seen.line != 0 && !accept_loss) {
-        return error_set(error, STATUS_IN_USE,
-                         "another restored cluster writes to line %016" PRIx64
-                         ", and needs the same objects. If that one is a drill, pass --accept-loss",
-                         seen.line);
+        return error_set(
+            error, STATUS_IN_USE,
+            "another restored cluster writes to line %016" PRIx64
+            ", and needs the same objects. If that one is a drill, pass --accept-loss, which stops it",
+            seen.line);
     }
     if (archive->restored_index != 0 && seen.old_index > archive->restored_index && !accept_loss) {
         return error_set(error, STATUS_IN_USE,
@@ -58,6 +66,16 @@ enum status archive_adoption_check(const struct controller *c, bool accept_loss,
                          "--accept-loss");
     }
     return STATUS_OK;
+}
+
+void archive_override_others(struct controller *c)
+{
+    const struct archive_neighbors seen = archive_neighbors(c);
+    Weir__CmdSite command = WEIR__CMD_SITE__INIT;
+    command.action = SITE_ACTION(OVERRIDE);
+    if (seen.line != 0 && !seen.is_old) {
+        site_propose(c, &command);
+    }
 }
 
 /* ---- shards and streams ---- */

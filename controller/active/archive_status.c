@@ -7,6 +7,7 @@
 #include "base/minmax.h"
 #include "controller/active/archive.h"
 #include "controller/active/flows.h"
+#include "controller/active/site.h"
 #include "lib/archive/wire.h"
 
 enum { PROBLEMS_MAX = 1000 };
@@ -168,6 +169,9 @@ void handle_archive_status(struct controller *c, struct session_call *call, Weir
     (void)in;
     AUTO(view_release) struct view v = {.c = c};
     view_fill(&v);
+    if (v.status.settings != NULL && !v.arena.failed) {
+        site_describe(c, call, &v.arena, &v.status);
+    }
     if (v.arena.failed) {
         reply_no_memory(call);
         return;
@@ -303,5 +307,9 @@ void archive_metrics(const struct controller *c, struct metrics *m)
     metrics_one(m, "weir_archive_shards_restoring", METRIC_GAUGE,
                 "Shards that take no records yet after a restore from the archive.",
                 status->shards_restoring);
+    metrics_one(
+        m, "weir_site_fenced", METRIC_GAUGE,
+        "1: the cluster refuses writes, because it was replaced, exceeds --max-behind or has just restarted.",
+        site_refusal(watch_settings(c->watch)) != NULL ? 1 : 0);
     write_streams(status, m);
 }

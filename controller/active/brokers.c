@@ -7,6 +7,7 @@
 #include "base/trace.h"
 #include "controller/active/admission.h"
 #include "controller/active/duty.h"
+#include "controller/active/site.h"
 #include "controller/active/stamps.h"
 #include "controller/core/zone.h"
 #include "lib/iam/rights/survey.h"
@@ -148,6 +149,8 @@ static void propose_registration(struct controller *c, struct session_call *call
     if (command_version_is_known(c, COMMAND_VERSION_7)) { /* else the broker asks again */
         registration.kafka_listeners = in->kafka_listeners;
     }
+    registration.is_first = watch_settings(c->watch)->command_version >= COMMAND_VERSION_8 &&
+                            archive_settings(c) != NULL && !site_has_brokers(c);
     if (!admission_rejects(c, call, in, &registration) &&
         !stamps_reject_displaced(c, call, in, &registration) &&
         !disks_reject(c, call, &registration) && !stamps_reject(c, call, in, &registration)) {

@@ -10,6 +10,7 @@
 #include "controller/active/archive.h"
 #include "controller/active/flows.h"
 #include "controller/active/leases.h"
+#include "controller/active/site.h"
 #include "controller/active/store_credentials.h"
 #include "controller/context/definitions.h"
 #include "controller/state/secret/secret.h"
@@ -288,11 +289,14 @@ static void list(struct controller *c, struct session_call *call, const Weir__De
     }
     bool good = true;
     bool news = in->since == 0 || in->since != watch_settings(c->watch)->definitions_revision;
+    bool is_fenced =
+        call->caller.role == RPC_ROLE_WORKER && site_refusal(watch_settings(c->watch)) != NULL;
     Weir__Definition *row = news ? db_definition_next(c->db, kind, "") : NULL;
     while (row != NULL && good && (kind[0] == '\0' || strcmp(row->kind, kind) == 0) &&
            reply.count < LISTED_MAX) {
         Weir__Definition *next = db_definition_next(c->db, row->kind, row->name);
         hide_secrets(row);
+        row->paused |= is_fenced && strcmp(row->kind, SPEC_KIND) == 0;
         if (definition_is_shown(c, call, row)) {
             good = add_row(c, &reply, row, in->bodies);
         } else {
@@ -475,8 +479,10 @@ void handle_definition_control(struct controller *c, struct session_call *call,
         session_reply_error(call, STATUS_INVALID, NULL, "no definition is named");
     } else if (call->caller.role == RPC_ROLE_WORKER && waits_for_adoption(c, in->definition)) {
         session_reply_error(
-            call, STATUS_IN_USE, NULL,
-            "this restored cluster may be a drill. If it replaces the original: weirctl archive adopt. Deliveries wait for six times the archive's lag after the restore");
+            call, STATUS_IN_USE, NULL, "%s",
+            archive_settings(c)->owns_old_lines
+                ? "this restored cluster is adopted, and its deliveries begin by themselves once the original has stayed silent for six times the archive's lag"
+                : "this restored cluster may be a drill. If it replaces the original: weirctl archive adopt. Deliveries wait for six times the archive's lag after the restore");
     } else if (in->action == WEIR__DEFINITION_CONTROL__ACTION__GET) {
         get(c, call, in);
     } else if (call->caller.role == RPC_ROLE_WORKER) {

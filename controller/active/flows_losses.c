@@ -2,6 +2,7 @@
  * whatever restarts, or until FLOW_ACKNOWLEDGE. */
 #include "base/minmax.h"
 #include "controller/active/flows.h"
+#include "controller/active/site.h"
 #include "controller/active/stamps.h"
 #include "controller/state/db/flows.h"
 #include "lib/flow/totals.h"
@@ -115,6 +116,25 @@ static void on_acknowledged(struct controller *c, struct session_call *call, str
     reply_result(call, body, &weir__flows_acknowledged__descriptor);
 }
 
+static void on_restore_acknowledged(struct controller *c, struct session_call *call,
+                                    struct bytes body)
+{
+    (void)c;
+    (void)body;
+    static char id[] = SITE_LOSS_ID, *ids[] = {id};
+    Weir__FlowsAcknowledged reply = WEIR__FLOWS_ACKNOWLEDGED__INIT;
+    reply.ids = ids;
+    reply.n_ids = 1;
+    reply_message(call, &reply.base);
+}
+
+/* What came back empty in a restore concerns the whole cluster. True: the caller has named just that. */
+static bool acknowledge_restore(struct controller *c, const char *id)
+{
+    return id_is_under(SITE_LOSS_ID, id) && site_loss_is_open(c) &&
+           site_propose_loss(c, SITE_ACTION(ACKNOWLEDGE)) && id[0] != '\0';
+}
+
 void handle_flow_acknowledge(struct controller *c, struct session_call *call,
                              Weir__FlowAcknowledge *in)
 {
@@ -125,6 +145,7 @@ void handle_flow_acknowledge(struct controller *c, struct session_call *call,
     Weir__CmdFlows__Acknowledged items[FLOW_LISTED_MAX], *list[FLOW_LISTED_MAX];
     Weir__CmdFlows command = WEIR__CMD_FLOWS__INIT;
     command.acknowledged = list;
+    bool is_of_restore = acknowledge_restore(c, in->id);
     flows_run_round(all);
     IDMAP_FOR_EACH (node, &all->tracker.flows) {
         struct flow *flow = CONTAINER_OF(node, struct flow, node);
@@ -145,5 +166,6 @@ void handle_flow_acknowledge(struct controller *c, struct session_call *call,
         }
     }
     command_for_call(c, call, &COMMAND(FLOWS, flows, &command),
-                     1 + (uint32_t)command.n_acknowledged, on_acknowledged);
+                     1 + (uint32_t)command.n_acknowledged,
+                     is_of_restore ? on_restore_acknowledged : on_acknowledged);
 }

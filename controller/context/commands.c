@@ -6,6 +6,7 @@
 #include "base/formats.h"
 #include "base/trace.h"
 #include "controller/context/engine.h"
+#include "controller/context/fence.h"
 #include "proto/schema/command_version.h"
 
 struct command_call {
@@ -82,7 +83,8 @@ enum status command_submit(struct controller *c, Weir__Command *command, uint32_
                            void (*done)(struct pipeline_request *request,
                                         const struct db_result *result))
 {
-    if (controller_awaits_escrow(c) && changes_escrowed_rows(command)) {
+    if ((controller_awaits_escrow(c) && changes_escrowed_rows(command)) ||
+        fence_refusal(watch_settings(c->watch), command) != NULL) {
         return STATUS_UNAVAILABLE;
     }
     command->time_ms = controller_clock_ms(c);
@@ -139,8 +141,9 @@ void command_for_call_observed(struct controller *c, struct session_call *call,
             session_reply_error(call, status, NULL, "%s", why);
             return;
         }
+        const char *refusal = fence_refusal(watch_settings(c->watch), command);
         session_reply_error(call, status, NULL, "the controller cannot take the request now: %s",
-                            status_text(status));
+                            refusal != NULL ? refusal : status_text(status));
         return;
     }
     waiting->controller = c;

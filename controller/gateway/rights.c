@@ -1,5 +1,6 @@
 /* RIGHTS_CONTROL: operations of IAM, for weirctl. */
 #include "controller/gateway/rights.h"
+#include "controller/context/fence.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -243,7 +244,9 @@ static void submit(struct controller *c, const struct rights_ask *ask, struct ia
     command_sign(c, &command);
     enum status status = command_submit(c, &command, 1, &u->request, committed);
     if (status != STATUS_OK) {
-        refuse(ask->call, ask->id, 503, "ServiceUnavailable", status_text(status));
+        const char *refusal = fence_refusal(watch_settings(c->watch), &command);
+        refuse(ask->call, ask->id, 503, "ServiceUnavailable",
+               refusal != NULL ? refusal : status_text(status));
         under_way_free(u);
     } else if (call->key_change == IAM_KEY_NONE) {
         c->engine->is_changing_rights = u->changes_rows = true;

@@ -169,6 +169,9 @@ void handle_archive_control(struct controller *c, struct session_call *call,
             "the stream has records from before it was encrypted, which would be in plaintext in the object store: wait until they expire, or pass --allow-clear");
         return;
     }
+    if (in->action == WEIR__ARCHIVE_CONTROL__ACTION__ADOPT && in->accept_loss) {
+        archive_override_others(c);
+    }
     Weir__CmdArchive archive = WEIR__CMD_ARCHIVE__INIT;
     archive.control = in;
     Weir__Command command = COMMAND(ARCHIVE, archive, &archive);

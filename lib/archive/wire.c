@@ -204,3 +204,16 @@ bool archive_change_read(const Weir__ArchiveChange *in, struct archive_change *o
            read_range(in->range, &out->range) && out->shard <= INT64_MAX &&
            out->tip.end <= INT64_MAX;
 }
+
+struct claim_standing claim_standing_read(const Weir__Site *site)
+{
+    if (site == NULL) {
+        return (struct claim_standing){0};
+    }
+    const struct claim own = {site->number, site->line, site->stage == WEIR__SITE__STAGE__FINAL};
+    const struct claim known = {site->known_number, site->known_line, true};
+    return (struct claim_standing){.line = site->line,
+                                   .rank =
+                                       site->stage == WEIR__SITE__STAGE__UNCLAIMED ? known : own,
+                                   .highest_number = site->highest_number};
+}

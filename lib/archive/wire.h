@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/arena.h"
+#include "lib/archive/claim.h"
 #include "lib/archive/row.h"
 #include "proto/schema/archive.pb-c.h"
 
@@ -17,3 +18,6 @@ NODISCARD bool archive_row_read(const Weir__ArchiveRow *in, struct archive_row *
 NODISCARD bool archive_change_read(const Weir__ArchiveChange *in, struct archive_change *out);
 /* Zero for NULL. */
 struct archive_tip archive_tip_read(const Weir__ArchiveTip *in);
+
+/* `site` may be NULL. */
+struct claim_standing claim_standing_read(const Weir__Site *site);

@@ -36,12 +36,25 @@ static inline uint32_t archive_kept_hours(const Weir__ArchiveSettings *archive,
                : hours;
 }
 
-/* A26: a living original may not have shown itself yet. It uploads a state every five times `lag`,
- * perhaps 15 s late, and workers look for one in each `lag`. The clocks may be behind the restored state. */
+/* A26: a living original uploads a state every five times `lag`, perhaps 15 s late, and workers look
+ * for one in each `lag`. */
+static inline uint64_t archive_watch_ms(const Weir__ArchiveSettings *archive)
+{
+    return 6 * archive->longest_lag_ms + 15000;
+}
+
+/* The original may not have shown itself yet. The clocks may be behind the restored state. */
 static inline bool archive_restore_is_recent(const Weir__ArchiveSettings *archive, uint64_t now_ms)
 {
-    uint64_t watch_ms = 6 * archive->longest_lag_ms + 15000;
+    uint64_t watch_ms = archive_watch_ms(archive);
     return now_ms < archive->restored_ms + watch_ms && archive->restored_ms < now_ms + watch_ms;
+}
+
+/* The cluster was restored as a whole within the last day. */
+static inline bool archive_restore_is_of_today(const Weir__ArchiveSettings *archive,
+                                               uint64_t now_ms)
+{
+    return archive->is_from_archive && now_ms < archive->restored_ms + UINT64_C(24) * 3600 * 1000;
 }
 
 /* The cluster was restored as a whole, and calls no subscriber: it is recent, or not adopted. */

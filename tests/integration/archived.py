@@ -92,6 +92,8 @@ class Archive:
             findings = self.findings()
             if lost and "flow_dropping" in findings:
                 self.cluster.run("weirctl", "acknowledge", lost, check=False)
+            if "restored_empty" in findings:
+                self.cluster.run("weirctl", "acknowledge", "restore", check=False)
             expect(not findings, f"weirctl health finds {findings}")
             return True
         self.wait("the cluster is healthy", is_healthy)

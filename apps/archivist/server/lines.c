@@ -116,8 +116,14 @@ static void publish(const struct survey *s, struct worker *worker)
 {
     const struct archive_view *view = &s->job.view;
     Weir__ArchiveNeighbors seen = WEIR__ARCHIVE_NEIGHBORS__INIT;
+    seen.old_quiet_ms = seen.all_quiet_ms = s->looked_ms - s->began_ms;
     for (size_t i = 0; i < s->count; i++) {
         const struct neighbor *neighbor = &s->neighbors[i];
+        uint64_t quiet_ms = s->looked_ms - min_u64(s->looked_ms, neighbor->written_ms);
+        seen.all_quiet_ms = min_u64(seen.all_quiet_ms, quiet_ms);
+        if (is_old(view, neighbor->line)) {
+            seen.old_quiet_ms = min_u64(seen.old_quiet_ms, quiet_ms);
+        }
         worker->view.has_siblings |= !is_old(view, neighbor->line);
         if (view->old_line_count > 0 && neighbor->line == view->old_lines[0]) {
             seen.old_index = archive_name_index(neighbor->newest.text);

@@ -117,7 +117,8 @@ static enum status put(void *context, const char *name, struct bytes body, struc
     object.body = body;
     object.confirm = presence_confirm_current;
     object.context = lane;
-    enum status status = presence_confirm(lane, false, error);
+    enum status status = site_permit(lane, STORE_PUT, error);
+    status = status == STATUS_OK ? presence_confirm(lane, false, error) : status;
     status = status == STATUS_OK
                  ? objects_put(lane->objects, &lane->location.target, &object, error)
                  : status;
@@ -234,7 +235,11 @@ static enum status remove_object(void *context, const char *name, struct error *
     if (worker_is_stopping(lane->worker)) {
         return error_set(error, STATUS_CANCELLED, "the worker is stopping");
     }
-    enum status status = objects_delete(lane->objects, &lane->location.target, &object, error);
+    enum status status = site_permit(lane, STORE_DELETE, error);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    status = objects_delete(lane->objects, &lane->location.target, &object, error);
     if (!is_answer_or_ours(status) && presence_serves_reads(lane)) {
         status = objects_delete(lane->objects, &lane->location.target, &object, error);
         if (!is_answer_or_ours(status)) {

@@ -39,6 +39,7 @@ struct syncing {
 struct news {
     struct arena arena;
     Weir__ArchiveSyncReply *reply;
+    const Weir__ClaimsReply *claims; /* of the first page */
     Weir__ArchiveSyncReply *streams; /* a copy of the page that had them, or NULL */
     struct archive_row *rows;
     size_t count, capacity;
@@ -158,6 +159,7 @@ static bool take_page(struct news *news, Weir__ArchiveSync *request)
     request->removals = reply->removals;
     request->streams_version = reply->streams_version;
     request->has_reports = false;
+    request->look = NULL;
     request->n_reports = request->n_ends = 0;
     return !has_streams || keep_streams(news);
 }
@@ -175,6 +177,7 @@ static enum status ask(struct syncing *s, Weir__ArchiveSync *request, struct new
             return (enum status)status;
         }
         out->reply = call.reply;
+        out->claims = out->claims != NULL ? out->claims : out->reply->claims;
         if (!take_page(out, request)) {
             return (enum status)handle_error(error, STATUS_INTERNAL,
                                              "a row is malformed, or memory ran out");
@@ -325,7 +328,7 @@ static bool is_mine(const struct worker *worker, const uint64_t *hashes, size_t 
             return false;
         }
     }
-    return !worker->is_yielding;
+    return !worker->is_yielding && !site_is_over(worker);
 }
 
 /* False: out of memory, and the rows are to be read anew. */
@@ -340,6 +343,7 @@ static bool take_rows(struct syncing *s, struct news *news)
     for (size_t i = 0; i < count; i++) {
         workers_hash += hashes[i] = archive_worker_hash(news->reply->workers[i]);
     }
+    workers_hash += site_is_over(worker);
     for (size_t i = 0; i < news->count; i++) {
         struct slot *slot = slot_update(worker, &news->rows[i]);
         if (slot == NULL) {
@@ -389,6 +393,7 @@ static void take_news(struct syncing *s, const Weir__ArchiveSync *next, struct n
     struct worker *worker = s->worker;
     uint64_t line = worker->view.line;
     take_settings(worker, news->reply, s->is_suspect);
+    site_take_reply(worker, news->claims);
     s->is_suspect = false;
     if (news->streams != NULL) {
         Weir__ArchiveSyncReply *old = worker->streams;
@@ -436,8 +441,9 @@ static void sync_once(struct syncing *s)
     request.cut_ms = worker->view.cut_ms;
     request.loss_ms = max_u64(worker->loss_ms, 1);
     store_report(worker, &request);
+    site_report(worker, &request, &news.arena);
     if ((now_ms >= s->reported_ms + REPORT_MS || worker->view.flush_ms != 0) &&
-        worker->view.line != 0) {
+        worker->view.line != 0 && !site_is_over(worker)) {
         s->reported_ms = now_ms;
         add_reports(worker, &request, &news.arena);
     }
@@ -474,6 +480,7 @@ static void start_lanes(struct worker *worker)
     } kinds[] = {{state_save, 1},
                  {cuts_write, 1},
                  {lines_watch, 1},
+                 {site_watch, 1},
                  {rounds_pack, 1},
                  {upkeep_run, 1},
                  {shards_upload, uploaders},

@@ -10,6 +10,7 @@
  *     state.c    one for the controllers' state
  *     cuts.c     one for cuts
  *     lines.c    one that watches the lines of other clusters
+ *     site.c     one that looks for their claims
  *     serve.c    some that answer brokers, and some that fetch ahead for them
  *
  * A lane copies what its job needs under the worker's lock, and runs it without. */
@@ -18,9 +19,11 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "apps/archivist/core/claims.h"
 #include "apps/archivist/core/job.h"
 #include "apps/archivist/server/cache.h"
 #include "apps/worker/worker.h"
+#include "base/arena.h"
 #include "base/heap.h"
 #include "base/idmap.h"
 #include "client/handle/handle.h"
@@ -39,7 +42,7 @@ enum {
     STATE_EVERY_LAGS = 5,  /* a state is uploaded at least so often */
     STATE_HELD_MS = 10000, /* and may always wait so long for its records */
     EARLY_MS_MAX = 2000,
-    LANES_MAX = 7 + RESTORERS + READERS + PREFETCHERS + UPLOADERS_MAX,
+    LANES_MAX = 8 + RESTORERS + READERS + PREFETCHERS + UPLOADERS_MAX,
     ROOT_BYTES = ARCHIVE_PREFIX_MAX + CLUSTER_ID_TEXT_BYTES + 2,
     STORE_KEY_BYTES = ROOT_BYTES + ARCHIVE_NAME_BYTES,
     UNREAD_MAX = 64,
@@ -94,6 +97,21 @@ struct written_pack {
     uint64_t line, attempt, time_ms, bytes;
 };
 
+/* What the controllers say of the cluster's claim, and this worker's looks at the claims. Times are steady. */
+struct site_view {
+    bool has_claims; /* the cluster has reached version 8 of commands */
+    bool has_own;    /* standing.rank is its own claim */
+    Weir__Site__Fence fence;
+    struct claim_standing standing;
+    uint64_t token;
+    bool is_looking;
+    uint64_t looks, sent;                    /* their count; the one in the current sync, or 0 */
+    uint64_t look_line, look_token, look_ms; /* when the last look began */
+    const struct archive_claims *pending;    /* what it has found, until that is judged */
+    uint64_t cleared_line, cleared_token, cleared_ms; /* the same of the last that was judged */
+    struct archive_claim own;                         /* to be uploaded, if it has a body */
+};
+
 struct lane;
 struct spool;
 
@@ -142,6 +160,7 @@ struct worker {
     uint64_t longest_lag_ms;
     uint64_t surveyed_line; /* its own, when the next two were found */
     Weir__ArchiveNeighbors neighbors;
+    struct site_view site;
     uint64_t alone_until_ms;   /* steady: no other cluster uses the old lines */
     _Atomic uint64_t restores; /* counts the rows that have become RESTORING */
     char store_error[ERROR_TEXT_BYTES];
@@ -331,6 +350,18 @@ void state_save(struct lane *lane);
 void lines_watch(struct lane *lane);
 /* With the lock: whether the view has all that a restore must know of other lines. */
 bool lines_are_known(const struct worker *worker);
+
+/* ---- site.c ---- */
+
+/* Without the lock, before a PUT or DELETE; it may look at the claims first. CANCELLED: the cluster is
+ * replaced, or may be. */
+NODISCARD enum status site_permit(struct lane *lane, enum store_method method, struct error *error);
+void site_watch(struct lane *lane);
+/* With the lock. `reply` may be NULL. */
+void site_report(struct worker *worker, Weir__ArchiveSync *out, struct arena *arena);
+void site_take_reply(struct worker *worker, const Weir__ClaimsReply *reply);
+/* With the lock: the cluster is replaced, so its workers only serve reads. */
+bool site_is_over(const struct worker *worker);
 
 /* ---- serve.c ---- */
 

@@ -1,15 +1,17 @@
 /* The commands that change the archive, and what is archived. */
 #include "apps/cli/common/values.h"
+#include "client/admin/whole.h"
 #include "lib/archive/location.h"
 
 enum { SECOND_MS = 1000, HOUR_MS = 3600 * 1000 };
 
 /* `done` is the field that tells programs so. */
-static int control(struct program *program, const struct weir_archive_change *change,
-                   const char *done)
+static int control_and_limit(struct program *program, const struct weir_archive_change *change,
+                             uint64_t max_behind_ms, const char *done)
 {
     struct weir_error error;
-    if (weir_archive_control(program->client, change, program->timeout_ms, &error) != WEIR_OK) {
+    if (admin_archive_control(program->client, change, max_behind_ms, program->timeout_ms,
+                              &error) != WEIR_OK) {
         return program_error(program, &error);
     }
     if (!program->json) {
@@ -20,6 +22,12 @@ static int control(struct program *program, const struct weir_archive_change *ch
     json_bool(&json, done, true);
     json_object_end(&json);
     return program_print_json(program, &json);
+}
+
+static int control(struct program *program, const struct weir_archive_change *change,
+                   const char *done)
+{
+    return control_and_limit(program, change, 0, done);
 }
 
 /* In milliseconds; 0 if the option is not given. */
@@ -54,6 +62,11 @@ int run_archive_set(struct program *program, const char *const *words)
     (void)words;
     struct values values = {.program = program};
     struct archive_location location;
+    const char *limit = values_text(&values, "--max-behind");
+    uint64_t max_behind_ms =
+        limit != NULL && strcmp(limit, "off") == 0
+            ? UINT64_MAX
+            : period(&values, "--max-behind", SECOND_MS, SECOND_MS, ARCHIVE_KEEP_MS_MAX);
     struct error bad = {0};
     enum status status = archive_location_read(values_text(&values, "--bucket"),
                                                values_text(&values, "--prefix"), &location, &bad);
@@ -68,10 +81,10 @@ int run_archive_set(struct program *program, const char *const *words)
     values_require(&values,
                    change.action != WEIR_ARCHIVE_SET || change.target != NULL ||
                        location.bucket[0] != '\0' || location.prefix[0] != '\0' ||
-                       change.lag_ms != 0 || change.keep_ms != 0,
+                       change.lag_ms != 0 || change.keep_ms != 0 || max_behind_ms != 0,
                    "nothing to set: name a target with --target, or a setting to change");
     int code = values_finish(&values);
-    return code != EXIT_CODE_OK ? code : control(program, &change, "set");
+    return code != EXIT_CODE_OK ? code : control_and_limit(program, &change, max_behind_ms, "set");
 }
 
 int run_archive_unset(struct program *program, const char *const *words)
@@ -91,8 +104,10 @@ int run_archive_reinitialize(struct program *program, const char *const *words)
 int run_archive_adopt(struct program *program, const char *const *words)
 {
     (void)words;
-    if (!program_confirm(program, "This cluster will delete objects that the original one needs. "
-                                  "Is the original gone for good?")) {
+    if (!program_confirm(
+            program,
+            "This cluster will delete objects that the original one needs, and stop that one if it returns. "
+            "Is the original gone for good?")) {
         return EXIT_CODE_FAILED;
     }
     const struct weir_archive_change change = {.action = WEIR_ARCHIVE_ADOPT,

@@ -1,12 +1,18 @@
 /* weirctl archive status, and archive restore status. */
+#include "apps/cli/archive/show.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "apps/cli/common/program.h"
 #include "apps/cli/common/text.h"
 #include "apps/status/archive.h"
+#include "apps/status/site.h"
+#include "base/minmax.h"
+#include "base/stream_name.h"
+#include "client/admin/whole.h"
 
-enum { PROBLEMS_SHOWN = 20 };
+enum { PROBLEMS_SHOWN = 20, NAMES_COLUMNS = 100 };
 
 static void print_settings(const struct weir_archive *archive)
 {
@@ -16,14 +22,55 @@ static void print_settings(const struct weir_archive *archive)
     (void)printf("target    %s%s%s%s%s\n", archive->target,
                  archive->bucket[0] != '\0' ? ", bucket " : "", archive->bucket,
                  archive->prefix[0] != '\0' ? ", prefix " : "", archive->prefix);
-    (void)printf("settings  lag %s, keep %s\nline      %016" PRIx64 "\n", lag, keep, archive->line);
+    (void)printf("settings  lag %s, keep %s", lag, keep);
+    uint64_t max_behind_ms = whole_archive_status(archive)->settings->max_behind_ms;
+    if (max_behind_ms != 0) {
+        text_duration(max_behind_ms, lag);
+        (void)printf(", max-behind %s", lag);
+    }
+    (void)printf("\nline      %016" PRIx64 "\n", archive->line);
+}
+
+static void print_names(const char *kind, char *const *names, size_t count)
+{
+    for (size_t i = 0, column = 0; i < count; i++) {
+        if (i == 0 || column + strlen(names[i]) > NAMES_COLUMNS) {
+            column = (size_t)printf("%s  %-8s", i == 0 ? "" : "\n", i == 0 ? kind : "");
+        }
+        column += (size_t)printf("%s%s", names[i], i + 1 < count ? " " : "\n");
+    }
+}
+
+/* Nothing if there are none. */
+static void print_holdings(const char *title, const Weir__Holdings *holdings)
+{
+    char text[SITE_TEXT_BYTES];
+    site_holdings_text(holdings, text);
+    if (text[0] == '\0') {
+        return;
+    }
+    (void)printf("\n%s\n", title);
+    print_names("streams", holdings->streams, holdings->n_streams);
+    print_names("queues", holdings->queues, holdings->n_queues);
+    print_names("topics", holdings->topics, holdings->n_topics);
+    if (holdings->internal_streams > 0) {
+        (void)printf("  the state of SQL applications and deliveries\n");
+    }
+    if (holdings->has_more) {
+        (void)printf("  and others, which are too many to list, or which you may not see\n");
+    }
 }
 
 static void print_risk(const struct weir_archive *archive)
 {
     char text[ARCHIVE_TEXT_BYTES], size[TEXT_SIZE_BYTES], age[TEXT_DURATION_BYTES];
     archive_loss_text(archive, text);
-    (void)printf("behind    %s\n", text);
+    char unprotected[SITE_TEXT_BYTES];
+    site_unprotected_text(archive, unprotected);
+    (void)printf("behind    %s%s\n", text,
+                 unprotected[0] != '\0' && archive->state_bytes > 0
+                     ? " of what is archived, and all that is not"
+                     : "");
     if (archive->state_bytes > 0) {
         text_size(archive->state_bytes, size);
         text_duration(archive->state_lag_ms, age);
@@ -68,12 +115,21 @@ static void add_stream(struct table *table, const struct weir_archive_stream *st
     text_size(stream->pending_bytes, pending);
     table_add(table, TABLE_PLAIN, "%s", stream->name);
     table_add(table, TABLE_PLAIN, "%u", stream->shards);
-    table_add(table, TABLE_PLAIN, "%s", local);
-    table_add(table, TABLE_PLAIN, "%s", retention);
+    table_add(table, TABLE_PLAIN, "%s", stream->local_s != 0 ? local : "-");
+    table_add(table, TABLE_PLAIN, "%s", stream->local_s != 0 ? retention : "-");
     table_add(table, TABLE_PLAIN, "%s", bytes);
     table_add(table, TABLE_PLAIN, "%" PRIu64, stream->pieces);
     table_add(table, TABLE_PLAIN, "%s", pending);
     table_add(table, TABLE_PLAIN, "%s", lag);
+}
+
+static void add_to_sum(struct weir_archive_stream *sum, const struct weir_archive_stream *stream)
+{
+    sum->shards += stream->shards;
+    sum->bytes += stream->bytes;
+    sum->pieces += stream->pieces;
+    sum->pending_bytes += stream->pending_bytes;
+    sum->lag_ms = max_u64(sum->lag_ms, stream->lag_ms);
 }
 
 static int print_streams(const struct program *program, const struct weir_archive *archive)
@@ -86,8 +142,23 @@ static int print_streams(const struct program *program, const struct weir_archiv
     }
     struct table table;
     table_init(&table, headings, sizeof(headings) / sizeof(headings[0]));
+    struct weir_archive_stream own[] = {
+        {.name = "(queues)"}, {.name = "(topics)"}, {.name = "(SQL and deliveries)"}};
     for (size_t i = 0; i < archive->stream_count; i++) {
-        add_stream(&table, &archive->streams[i]);
+        const struct weir_archive_stream *stream = &archive->streams[i];
+        if (stream_is_internal(stream->name)) {
+            add_to_sum(&own[stream_is_ledger(stream->name)      ? 0
+                            : stream_is_of_topics(stream->name) ? 1
+                                                                : 2],
+                       stream);
+        } else {
+            add_stream(&table, stream);
+        }
+    }
+    for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++) {
+        if (own[i].shards > 0) {
+            add_stream(&table, &own[i]);
+        }
     }
     (void)printf("\n");
     return program_print_table(program, &table);
@@ -102,6 +173,8 @@ static void print_findings(const struct weir_archive *archive)
 {
     static struct judge judge; /* too large for the stack */
     judge_archive(&judge, archive);
+    judge_site(&judge, whole_archive_status(archive));
+    judge_without_site_effects(&judge);
     for (size_t i = 0; i < judge.count; i++) {
         const struct judge_finding *finding = &judge.finding[i];
         print_advice(finding->is_problem ? "problem:" : "warning:", finding->what, finding->todo);
@@ -115,6 +188,9 @@ static void print_findings(const struct weir_archive *archive)
     if (archive->problem_count > PROBLEMS_SHOWN) {
         (void)printf("\nand %zu more: --json lists them\n",
                      archive->problem_count - PROBLEMS_SHOWN);
+    }
+    if (strcmp(site_role_name(whole_archive_status(archive)), "replaced") == 0) {
+        return;
     }
     if (archive->living_line != 0) {
         char what[JUDGE_TEXT_BYTES];
@@ -136,6 +212,8 @@ static int print_status(const struct program *program, const struct weir_archive
     print_risk(archive);
     print_workers(archive);
     int code = print_streams(program, archive);
+    print_holdings("not archived, so a restore would bring them back empty:",
+                   whole_archive_status(archive)->unprotected);
     print_findings(archive);
     return code;
 }
@@ -161,6 +239,23 @@ static int print_restored(const struct program *program, const struct weir_archi
     return program_print_table(program, &table);
 }
 
+static int print_first_offsets(const struct program *program, const Weir__ArchiveStatus *status)
+{
+    static const char *const headings[] = {"KAFKA TOPIC", ">PARTITION", ">FIRST NEW OFFSET"};
+    struct table table;
+    table_init(&table, headings, sizeof(headings) / sizeof(headings[0]));
+    for (size_t i = 0; i < status->n_restored_topics; i++) {
+        const Weir__ArchiveStatus__Topic *topic = status->restored_topics[i];
+        for (size_t k = 0; k < topic->n_offsets; k++) {
+            table_add(&table, TABLE_PLAIN, "%s", topic->name);
+            table_add(&table, TABLE_PLAIN, "%zu", k);
+            table_add(&table, TABLE_PLAIN, "%" PRIu64, topic->offsets[k]);
+        }
+    }
+    (void)printf("\n");
+    return program_print_table(program, &table);
+}
+
 static int print_restore(const struct program *program, const struct weir_archive *archive)
 {
     uint32_t waiting = archive->shards_restoring + archive->shards_behind;
@@ -179,12 +274,17 @@ static int print_restore(const struct program *program, const struct weir_archiv
     }
     print_workers(archive);
     int code = archive->restored_count > 0 ? print_restored(program, archive) : EXIT_CODE_OK;
+    const Weir__ArchiveStatus *status = whole_archive_status(archive);
+    if (code == EXIT_CODE_OK && status->n_restored_topics > 0) {
+        code = print_first_offsets(program, status);
+    }
+    print_holdings("not archived, so they came back empty:", status->emptied);
     print_findings(archive);
     return code;
 }
 
-static int show(struct program *program,
-                int (*print)(const struct program *program, const struct weir_archive *archive))
+int archive_show(struct program *program,
+                 int (*print)(const struct program *program, const struct weir_archive *archive))
 {
     struct weir_archive *archive = NULL;
     struct weir_error error;
@@ -196,6 +296,7 @@ static int show(struct program *program,
         struct json json = {0};
         json_object_begin(&json, NULL);
         archive_write(archive, &json);
+        site_write(whole_archive_status(archive), &json);
         json_object_end(&json);
         code = program_print_json(program, &json);
     } else if (archive->is_set) {
@@ -210,11 +311,11 @@ static int show(struct program *program,
 int run_archive_status(struct program *program, const char *const *words)
 {
     (void)words;
-    return show(program, print_status);
+    return archive_show(program, print_status);
 }
 
 int run_archive_restore_status(struct program *program, const char *const *words)
 {
     (void)words;
-    return show(program, print_restore);
+    return archive_show(program, print_restore);
 }

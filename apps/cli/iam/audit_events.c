@@ -150,6 +150,10 @@ static bool takes_a_log(const struct weir_cluster *cluster, const struct weir_ev
     if (strstr(text, " started without disk ") != NULL || strstr(text, " has failed") != NULL) {
         return !has_its_first_disk(cluster, out);
     }
+    if (strstr(text, " was restored from its archive") != NULL) {
+        (void)snprintf(out, WEIR_NODE_NAME_BYTES, "the whole cluster");
+        return true;
+    }
     return strstr(text, " was removed") != NULL || strstr(text, " an empty disk") != NULL ||
            strstr(text, " an empty or outdated directory") != NULL;
 }
@@ -214,8 +218,8 @@ static bool tell_lacks(const struct events *events)
     }
     if (events->lost.time[0] != '\0') {
         (void)fprintf(stderr,
-                      "weirctl: records of %s from before %s are missing: it was removed, or lost "
-                      "a disk\n",
+                      "weirctl: records of %s from before %s are missing: it was removed, lost "
+                      "a disk, or was restored\n",
                       events->lost.process, events->lost.time);
     }
     return events->deleted.time[0] != '\0' || events->gap.time[0] != '\0' ||

@@ -3,6 +3,8 @@
 #include <weir/archive.h>
 
 #include "apps/console/api/shared.h"
+#include "apps/status/site.h"
+#include "base/stream_name.h"
 
 static void write_cluster(struct call *call, const struct weir_archive *archive)
 {
@@ -14,6 +16,9 @@ static void write_cluster(struct call *call, const struct weir_archive *archive)
     bool knows_disks = archive->is_set && archive->disks_last_s <= UINT64_MAX / 1000;
     json_nonempty(json, "target", archive->target);
     json_figure(json, "loss_ms", archive->state_bytes > 0 ? (double)archive->lag_ms : UNKNOWN);
+    char unprotected[SITE_TEXT_BYTES];
+    site_unprotected_text(archive, unprotected);
+    json_nonempty(json, "unprotected", unprotected);
     json_figure(json, "disks_last_ms",
                 knows_disks ? (double)archive->disks_last_s * 1000 : UNKNOWN);
     json_nonempty(json, "fullest_broker",
@@ -47,15 +52,16 @@ void handle_archive(struct call *call)
         return;
     }
     const char *name = params_text(&call->params, "stream");
-    uint64_t bytes = 0;
+    uint64_t bytes = 0, streams = 0;
     write_cluster(call, archive);
     for (size_t i = 0; i < archive->stream_count; i++) {
         bytes += archive->streams[i].bytes;
+        streams += !stream_is_internal(archive->streams[i].name);
         if (name != NULL && strcmp(archive->streams[i].name, name) == 0) {
             write_stream(archive, &archive->streams[i], &call->json);
         }
     }
-    json_number(&call->json, "streams", archive->stream_count);
+    json_number(&call->json, "streams", streams);
     json_number(&call->json, "bytes", bytes);
     weir_archive_free(archive);
 }

@@ -7,6 +7,7 @@
 #include "base/backoff.h"
 #include "base/minmax.h"
 #include "base/trace.h"
+#include "proto/schema/site_rules.h"
 
 enum {
     /* An idle source is kept for the next message, with its endpoint or producer. */
@@ -209,8 +210,12 @@ void send_resume(struct send *send)
     if (!list_empty(&send->waiting) || (has_open && !copies_take(send))) {
         return;
     }
+    const char *refusal =
+        site_refusal(route_settings(cluster_metadata(topics_of(source)->client->cluster)));
     if (!has_open) {
         send_settle(send);
+    } else if (refusal != NULL) {
+        send_later(send, refusal);
     } else if (!source->core.is_ordered) {
         to_http(send);
     } else if (source->subscription->protocol == WEIR__SUBSCRIPTION_ROW__PROTOCOL__SQS) {

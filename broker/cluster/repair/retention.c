@@ -7,6 +7,7 @@
 #include "broker/stream/shard/archive.h"
 #include "broker/stream/shard/due.h"
 #include "proto/schema/archive_rules.h"
+#include "proto/schema/site_rules.h"
 
 static const uint64_t HOUR_MS = UINT64_C(3600) * 1000;
 static const uint64_t MINUTE_MS = UINT64_C(60) * 1000;
@@ -157,6 +158,9 @@ bool retention_run(struct shards *shards, const struct route *route, const struc
                    uint64_t now_ms, uint64_t wall_ms)
 {
     bool soon = false;
+    if (site_refusal(route_settings(route)) != NULL) {
+        return false;
+    }
     if (route_version(route) != 0 && route_settings(route)->escrow_above != 0) {
         return false; /* a retention may have been raised since the restored backup */
     }

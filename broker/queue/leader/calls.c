@@ -312,6 +312,12 @@ static bool takes_calls(const struct leadership *l)
 /* False: it has to wait. */
 static bool admit(struct leadership *l, struct served_call *c)
 {
+    const char *refusal =
+        l->shard == NULL || c->core.method == LEDGER_LOOK ? NULL : shard_site_refusal(l->shard);
+    if (refusal != NULL) {
+        finish(c, STATUS_BUSY, refusal);
+        return true;
+    }
     enum status status = takes_calls(l) ? check(l, c) : STATUS_BUSY;
     if (status == STATUS_OK) {
         leave_list(c);

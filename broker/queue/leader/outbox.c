@@ -70,8 +70,10 @@ NODISCARD static enum status put(struct leadership *l, struct outgoing_batch *ba
         return error_set(error, STATUS_INTERNAL, "something else was appended to the ledger");
     }
     name_batch(l->shard, batch);
-    batch->put = (struct shard_put){
-        .checked = true, .third_ms = l->set->options.third_copy_ms, .done = on_put_done};
+    batch->put = (struct shard_put){.is_own = true,
+                                    .checked = true,
+                                    .third_ms = l->set->options.third_copy_ms,
+                                    .done = on_put_done};
     enum status status = shard_put(l->shard, buf_bytes(&batch->builder.buf), &batch->put, error);
     if (status != STATUS_OK) {
         return status;

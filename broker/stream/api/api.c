@@ -122,6 +122,14 @@ struct shard *api_shard(struct api *api, struct session_call *call, uint64_t id)
     bool is_hidden = stream != NULL && stream_is_ledger(stream->name) &&
                      call->method != RPC_ARCHIVE_FETCH && call->method != RPC_ARCHIVE_TELL;
     struct shard *shard = is_hidden ? NULL : shards_find(api->options.shards, id);
+    /* What workers read, they pass on. The archive's workers have calls of their own. */
+    bool is_passed_on = call->caller.role == RPC_ROLE_WORKER &&
+                        (call->method == RPC_READ || call->method == RPC_SUBSCRIBE);
+    const char *refusal = shard != NULL && is_passed_on ? shard_site_refusal(shard) : NULL;
+    if (refusal != NULL) {
+        api_refuse(api, call, id, STATUS_BUSY, refusal);
+        return NULL;
+    }
     if (shard != NULL) {
         return shard;
     }

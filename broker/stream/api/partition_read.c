@@ -251,6 +251,14 @@ static void find_archived(struct partition_read *read, const struct partition *p
     workers_ask(&read->api->workers, &seek->worker, &message);
 }
 
+/* A shard that has lost all records begins anew at a multiple of 2^40 (docs/internals/archive.md, A24).
+ * The ordinals below have not expired: their readers go on with the first new record. */
+static bool begins_after_loss(const struct shard_lookup *l)
+{
+    return l->offset == l->shard->log_start && l->offset > 0 &&
+           l->offset % BATCH_LINEAGE_ORDINALS == 0;
+}
+
 static void on_found(struct shard_lookup *l)
 {
     struct partition_read *read = l->owner;
@@ -267,7 +275,7 @@ static void on_found(struct shard_lookup *l)
     }
     if (l->kind == SHARD_LOOKUP_ORDINAL && !l->is_below) {
         is_archived = false;
-    } else if (l->is_below && !is_archived && !read->skips_expired) {
+    } else if (l->is_below && !is_archived && !read->skips_expired && !begins_after_loss(l)) {
         end(read, STATUS_EXPIRED);
         return;
     }

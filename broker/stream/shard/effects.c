@@ -49,6 +49,12 @@ struct shard_retention shard_retention(const struct shard *shard)
                                     : (struct shard_retention){0};
 }
 
+const char *shard_site_refusal(const struct shard *shard)
+{
+    const struct shards_hooks *hooks = &shard->set->hooks;
+    return hooks->fence != NULL ? hooks->fence(hooks->context) : NULL;
+}
+
 uint64_t shard_skipped_end(const struct shard *shard, uint64_t offset)
 {
     const struct shards_hooks *hooks = &shard->set->hooks;

@@ -389,6 +389,10 @@ NODISCARD static enum status check_open(const struct shard *shard, struct error 
 NODISCARD static enum status admit(struct shard *shard, const struct batch_header *h,
                                    struct shard_put *put, struct error *error)
 {
+    const char *refusal = put->is_own ? NULL : shard_site_refusal(shard);
+    if (refusal != NULL) {
+        return error_set(error, STATUS_BUSY, "%s", refusal);
+    }
     put->shard = shard;
     put->generation = shard->generation;
     put->count = put->ordinals = h->count;

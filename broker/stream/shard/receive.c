@@ -363,6 +363,9 @@ enum status shard_retain(struct shard *shard, uint64_t offset)
     if (shard->set->out) {
         return STATUS_IO;
     }
+    if (shard_site_refusal(shard) != NULL) {
+        return STATUS_BUSY;
+    }
     shard_input(shard, REPLICA_RETAIN)->offset = offset;
     return shard_step(shard, NULL);
 }

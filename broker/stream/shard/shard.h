@@ -92,6 +92,8 @@ struct shards_hooks {
                         struct bytes *payload, struct error *error);
     /* Of the shard's stream. NULL: all of it is zero. */
     struct shard_retention (*retention)(void *context, uint64_t shard);
+    /* For shard_site_refusal(); may be NULL. */
+    const char *(*fence)(void *context);
     /* For shard_skipped_end(); may be NULL. */
     uint64_t (*skipped_end)(void *context, uint64_t shard, uint64_t offset);
     /* Cluster time, Unix, by which records expire for readers; 0, or NULL: not known. */
@@ -434,6 +436,7 @@ struct shard_put {
     uint32_t generation, count; /* records */
     struct bytes records;       /* decompressed, in clear: until the next put anywhere */
     bool encrypt;               /* in: the stream is encrypted, whatever the metadata here say */
+    bool is_own;                /* in: a ledger's records, which pass the fence: its calls do not */
     bool checked;               /* in: the caller has checked payload and records of this batch */
     struct bytes opened;        /* in: ... which are these, if the batch is compressed */
     uint32_t keeper;            /* in: a broker that has the batch in struct kept; 0: none */
@@ -451,6 +454,9 @@ struct shard_put {
      * shard was deleted. CLOSING. */
     void (*done)(struct shard_put *put);
 };
+
+/* Why the cluster takes no writes and deletes nothing (proto/schema/site_rules.h); NULL: it does. */
+const char *shard_site_refusal(const struct shard *shard);
 
 /* Appends a producer's batch. On OK `done` follows; on anything else it does not, and *error has
  * the sentence. `batch` is copied before it returns.

@@ -10,6 +10,7 @@
 #include "controller/state/command/attributes.h"
 #include "lib/archive/wire.h"
 #include "proto/schema/command_version.h"
+#include "proto/schema/site_rules.h"
 
 static bool read_change(const Weir__ArchiveChange *in, struct archive_change *out,
                         struct db_result *result)
@@ -168,8 +169,11 @@ void command_archive(struct db *db, const Weir__Command *command, struct db_resu
         settings->archive->has_objects = true;
         db_settings_put(db, settings);
     } else if (in->living_line != 0 && settings->archive != NULL &&
-               settings->archive->owns_old_lines) {
+               settings->archive->owns_old_lines && !site_has_claimed(settings)) {
         settings->archive->owns_old_lines = false;
+        if (settings->site != NULL) {
+            settings->site->stage = SITE_STAGE(UNCLAIMED);
+        }
         db_settings_put(db, settings);
         db_event(
             db, DB_TOPIC_SETTING, "",

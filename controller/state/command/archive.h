@@ -78,6 +78,16 @@ void archive_take_generation(struct db *db, Weir__ClusterSettings *settings, uin
 /* The first run of a definition: no cluster of an earlier generation has used it. */
 uint32_t archive_first_run(struct db *db);
 
+/* ---- site.c ---- */
+
+/* A40: the claims that the store has now are from before this cluster used it. The caller stores the
+ * settings. */
+void site_start_over(struct db *db, Weir__ClusterSettings *settings);
+/* A42: the first broker is back after a restart. */
+void site_note_restart(struct db *db);
+/* The event by which `weirctl audit` knows that the logs from before are gone. */
+void site_tell_restore(struct db *db);
+
 /* ---- archive_undo.c ---- */
 
 /* A32, before a stream is deleted. */

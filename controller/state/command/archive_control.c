@@ -13,6 +13,7 @@
 #include "proto/schema/queue_keys.h"
 
 enum { BUCKET_MAX = 255 };
+enum { MAX_BEHIND_LAGS = 3, MAX_BEHIND_MS_MIN = 5000 };
 
 struct request {
     struct db *db;
@@ -96,6 +97,11 @@ static bool settings_are_good(struct request *r, const Weir__ArchiveSettings *ne
         command_refuse(r->result, STATUS_INVALID, "the archive's lag must be between 1s and 1h");
     } else if (next->keep_ms < ARCHIVE_KEEP_MS_MIN || next->keep_ms > ARCHIVE_KEEP_MS_MAX) {
         command_refuse(r->result, STATUS_INVALID, "the archive's keep must be between 1s and 7d");
+    } else if (next->max_behind_ms != 0 &&
+               next->max_behind_ms < max_u64(MAX_BEHIND_LAGS * next->lag_ms, MAX_BEHIND_MS_MIN)) {
+        command_refuse(r->result, STATUS_INVALID,
+                       "--max-behind must be at least %ds, and %d times the archive's lag",
+                       MAX_BEHIND_MS_MIN / 1000, MAX_BEHIND_LAGS);
     }
     return r->result->status == STATUS_OK;
 }
@@ -190,6 +196,9 @@ static void set(struct request *r)
     next.bucket = in->bucket[0] != '\0' ? in->bucket : old->bucket;
     next.lag_ms = in->lag_ms != 0 ? in->lag_ms : old == &none ? ARCHIVE_LAG_MS : old->lag_ms;
     next.keep_ms = in->keep_ms != 0 ? in->keep_ms : old == &none ? ARCHIVE_KEEP_MS : old->keep_ms;
+    if (in->max_behind_ms != 0) {
+        next.max_behind_ms = in->max_behind_ms == UINT64_MAX ? 0 : in->max_behind_ms;
+    }
     bool differs = strcmp(next.target, old->target) != 0 || strcmp(next.bucket, old->bucket) != 0 ||
                    strcmp(next.prefix, old->prefix) != 0;
     bool moves = differs && !may_use_copy(r, old);
@@ -208,6 +217,7 @@ static void set(struct request *r)
         next.line = 0;
         next.n_old_lines = 0;
         next.owns_old_lines = next.has_objects = false;
+        site_start_over(r->db, r->settings);
     }
     Weir__ClusterSettings settings = *r->settings;
     settings.archive = &next;
@@ -219,6 +229,10 @@ static void set(struct request *r)
              "archive: target %.60s, bucket '%.60s', prefix '%.60s', lag %" PRIu64
              " s, keep %" PRIu64 " s",
              next.target, next.bucket, next.prefix, next.lag_ms / 1000, next.keep_ms / 1000);
+    if (next.max_behind_ms != old->max_behind_ms) {
+        db_event(r->db, DB_TOPIC_SETTING, "", "archive: max-behind %" PRIu64 " s%s",
+                 next.max_behind_ms / 1000, next.max_behind_ms == 0 ? ", which is off" : "");
+    }
 }
 
 /* 'weir dev' runs no archivist, which would delete these rows. Its reset gives them up. */
@@ -240,6 +254,7 @@ static void unset(struct request *r)
         forget_dropped_rows(r->db);
     }
     if (!is_in_use(r, "the archive cannot be removed")) {
+        site_start_over(r->db, r->settings);
         Weir__ClusterSettings settings = *r->settings;
         settings.archive = NULL;
         db_settings_put(r->db, &settings);

@@ -122,6 +122,12 @@ void archive_renew(struct db *db)
         db_shard_each(db, 0, lose_shard, db);
         pause_definitions(db);
         settings->definitions_revision++;
+        site_start_over(db, settings);
+        if (settings->command_version >= COMMAND_VERSION_8) {
+            db_events_begin(db, ""); /* no command has begun yet */
+            site_tell_restore(db);
+            db_events_end(db);
+        }
     }
     if (settings->command_version >= COMMAND_VERSION_5) {
         archive->restored_index = db_meta(db)->applied_index - DB_RENEW_ENTRIES;

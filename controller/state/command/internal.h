@@ -17,6 +17,7 @@
     X(electing, ELECTING)                     \
     X(active, ACTIVE)                         \
     X(stable, STABLE)                         \
+    X(site, SITE)                             \
     X(shards_dropped, SHARDS_DROPPED)         \
     X(allocate_producers, ALLOCATE_PRODUCERS) \
     X(replicas_made, REPLICAS_MADE)           \

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/check.h"
+#include "controller/state/command/archive.h"
 #include "controller/state/command/internal.h"
 #include "proto/schema/command_version.h"
 #include "proto/schema/control.pb-c.h"
@@ -293,6 +294,9 @@ void command_register_broker(struct db *db, const Weir__Command *command, struct
     }
     if (known && (before.mode != row.mode || before.down_ms != 0)) {
         db_broker_plan_put(db, &row);
+    }
+    if (in->is_first && before.boot != row.boot) {
+        site_note_restart(db);
     }
     Weir__RegisterBrokerReply reply = WEIR__REGISTER_BROKER_REPLY__INIT;
     reply.disk_gen = row.disk_gen;

@@ -29,7 +29,7 @@ function Details({ archive }: { archive: Archive }) {
     <Facts
       facts={{
         "A restore would lose": isKnown(archive.loss_ms)
-          ? `${lossText(archive.loss_ms)}, and the records of streams that are not archived`
+          ? `${lossText(archive.loss_ms)}${archive.unprotected ? `, and all that is in ${archive.unprotected}` : ""}`
           : "everything: no copy of the cluster's state is known to be in the store",
         "Without the store": isKnown(archive.disks_last_ms)
           ? `the disk of ${archive.fullest_broker} is full in ${duration(archive.disks_last_ms)}`

@@ -1,0 +1,273 @@
+/* weirctl site lost: the records and messages that only a replaced cluster has.
+ *
+ * The controller counts records. Messages are counted here, by paging through each queue: a message's ID
+ * says in which part of which queue, and at which offset, it was sent. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "apps/cli/common/values.h"
+#include "apps/cli/queue/queue.h"
+#include "base/array.h"
+#include "base/cleanup.h"
+#include "base/stream_name.h"
+#include "client/admin/admin.h"
+#include "proto/schema/archive.pb-c.h"
+#include "proto/wire/message_id.h"
+
+enum { LOST_COMMAND_BYTES = 400 };
+
+struct lost {
+    struct program *program;
+    struct arena arena;
+    const Weir__SiteLost *first; /* the page that has the streams */
+    const Weir__SiteLost__Queue **queues;
+    size_t queue_count, queue_capacity;
+    Weir__SiteLost__Part *parts; /* of all those queues, by ID */
+    size_t part_count, part_capacity;
+
+    struct table table;
+    struct json json;
+    uint64_t rows, records, messages;
+    bool has_unknown;
+};
+
+static void lost_release(struct lost *lost)
+{
+    arena_release(&lost->arena);
+    free((void *)lost->queues);
+    free(lost->parts);
+}
+
+/* ---- asking ---- */
+
+static int lost_compare_parts(const void *left, const void *right)
+{
+    const Weir__SiteLost__Part *a = left, *b = right;
+    return (a->id > b->id) - (a->id < b->id);
+}
+
+static bool lost_keep_queue(struct lost *lost, const Weir__SiteLost__Queue *queue)
+{
+    for (size_t i = 0; i < queue->n_parts; i++) {
+        if (!ARRAY_ROOM(lost->parts, lost->part_count, lost->part_capacity)) {
+            return false;
+        }
+        lost->parts[lost->part_count++] = *queue->parts[i];
+    }
+    if (!ARRAY_ROOM(lost->queues, lost->queue_count, lost->queue_capacity)) {
+        return false;
+    }
+    lost->queues[lost->queue_count++] = queue;
+    return true;
+}
+
+static int lost_ask(struct lost *lost)
+{
+    struct program *program = lost->program;
+    Weir__GetSiteLost request = WEIR__GET_SITE_LOST__INIT;
+    do {
+        struct admin_read call = {RPC_SITE_LOST, &request.base, &weir__site_lost__descriptor,
+                                  &lost->arena, NULL};
+        struct weir_error error;
+        if (admin_read(program->client, &call, program->timeout_ms, &error) != WEIR_OK) {
+            return program_error(program, &error);
+        }
+        const Weir__SiteLost *page = call.reply;
+        lost->first = lost->first != NULL ? lost->first : page;
+        for (size_t i = 0; i < page->n_queues; i++) {
+            if (!lost_keep_queue(lost, page->queues[i])) {
+                return program_fail(program, WEIR_NO_MEMORY, "out of memory");
+            }
+        }
+        request.after = page->next;
+    } while (request.after[0] != '\0');
+    array_sort(lost->parts, lost->part_count, sizeof(*lost->parts), lost_compare_parts);
+    return EXIT_CODE_OK;
+}
+
+/* ---- messages ---- */
+
+/* A dead letter keeps the ID from its source queue. If it was sent early enough, the new cluster has it
+ * there, unless this queue's ledger was not restored at all. */
+static bool lost_has_message(const struct lost *lost, const Weir__SiteLost__Queue *queue,
+                             const struct weir_queue_message *message)
+{
+    uint64_t part = 0, offset = 0;
+    if (!message_id_read(message->id, &part, &offset)) {
+        return true;
+    }
+    ARRAY_SEARCH(size_t, at, lost->part_count, lost->parts[at].id < part);
+    return (at < lost->part_count && lost->parts[at].id == part &&
+            offset >= lost->parts[at].offset) ||
+           (message->source_queue[0] != '\0' && queue->parts[0]->offset == 0);
+}
+
+static int lost_scan_queue(const struct lost *lost, const Weir__SiteLost__Queue *queue, bool prints,
+                           uint64_t *out_count)
+{
+    const struct program *program = lost->program;
+    struct weir_queue_query query = {.type = WEIR_QUEUE_PEEK, .max_messages = WEIR_QUEUE_BATCH_MAX};
+    struct weir_queue_view *page = NULL;
+    int code = EXIT_CODE_OK;
+    do {
+        struct weir_queue_view *previous = page;
+        struct weir_error error;
+        query.after = previous;
+        page = NULL;
+        if (weir_queue_inspect(program->client, queue->name, &query, program->timeout_ms, &page,
+                               &error) != WEIR_OK) {
+            code = program_fail(program, error.status, "queue %s: %s", queue->name, error.text);
+        }
+        weir_queue_view_free(previous);
+        for (size_t i = 0; page != NULL && i < page->message_count && code == EXIT_CODE_OK; i++) {
+            if (lost_has_message(lost, queue, &page->messages[i])) {
+                ++*out_count;
+                code = !prints || queue_print_message(program, &page->messages[i])
+                           ? EXIT_CODE_OK
+                           : EXIT_CODE_FAILED;
+            }
+        }
+    } while (code == EXIT_CODE_OK && page != NULL && page->cursor_size > 0);
+    weir_queue_view_free(page);
+    return code;
+}
+
+static int lost_print_queue(const struct lost *lost, const char *name)
+{
+    for (size_t i = 0; i < lost->queue_count; i++) {
+        if (strcmp(lost->queues[i]->name, name) == 0) {
+            return lost_scan_queue(lost, lost->queues[i], true, &(uint64_t){0});
+        }
+    }
+    return program_fail(lost->program, WEIR_NOT_FOUND,
+                        "this cluster has no queue %.128s with messages that the new one lacks",
+                        name);
+}
+
+/* ---- the list ---- */
+
+struct lost_row {
+    const char *kind, *name;
+    uint64_t count; /* UINT64_MAX: not known */
+    bool is_upper_bound;
+    char command[LOST_COMMAND_BYTES];
+};
+
+static void lost_add_row(struct lost *lost, const struct lost_row *row)
+{
+    lost->rows++;
+    lost->has_unknown |= row->count == UINT64_MAX;
+    if (lost->program->json) {
+        json_object_begin(&lost->json, NULL);
+        json_string(&lost->json, "kind", row->kind);
+        json_string(&lost->json, "name", row->name);
+        if (row->count == UINT64_MAX) {
+            json_null(&lost->json, "count");
+        } else {
+            json_number(&lost->json, "count", row->count);
+        }
+        json_bool(&lost->json, "is_upper_bound", row->is_upper_bound);
+        json_string(&lost->json, "command", row->command);
+        json_object_end(&lost->json);
+        return;
+    }
+    table_add(&lost->table, TABLE_PLAIN, "%s", row->kind);
+    table_add(&lost->table, TABLE_PLAIN, "%s", row->name);
+    if (row->count == UINT64_MAX) {
+        table_add(&lost->table, TABLE_PLAIN, "?");
+    } else {
+        table_add(&lost->table, TABLE_PLAIN, "%s%" PRIu64, row->is_upper_bound ? "up to " : "",
+                  row->count);
+    }
+    table_add(&lost->table, TABLE_PLAIN, "%s", row->command);
+}
+
+/* Weir's other streams hold only state that the new cluster builds again. */
+static void lost_add_stream(struct lost *lost, const Weir__SiteLost__Stream *stream)
+{
+    bool is_of_topics = stream_is_of_topics(stream->name);
+    if (stream_is_internal(stream->name) && !is_of_topics) {
+        return;
+    }
+    for (size_t i = 0; i < stream->n_shards; i++) {
+        const Weir__SiteLost__Shard *shard = stream->shards[i];
+        struct lost_row row = {.kind = is_of_topics ? "topics" : "stream",
+                               .name = stream->name,
+                               .count = shard->records,
+                               .is_upper_bound = shard->is_upper_bound};
+        int size = snprintf(row.command, sizeof(row.command), "weir get %.200s --shard %u",
+                            stream->name, shard->number);
+        if (shard->offset > 0) {
+            (void)snprintf(row.command + size, sizeof(row.command) - (size_t)size,
+                           " --from 'offset %" PRIu64 "'", shard->offset);
+        }
+        *(is_of_topics ? &lost->messages : &lost->records) +=
+            shard->records != UINT64_MAX ? shard->records : 0;
+        lost_add_row(lost, &row);
+    }
+}
+
+static void lost_add_queue(struct lost *lost, const Weir__SiteLost__Queue *queue)
+{
+    struct lost_row row = {.kind = "queue", .name = queue->name};
+    (void)snprintf(row.command, sizeof(row.command), "weirctl site lost --queue %s", queue->name);
+    if (lost_scan_queue(lost, queue, false, &row.count) != EXIT_CODE_OK) {
+        row.count = UINT64_MAX;
+    } else {
+        lost->messages += row.count;
+    }
+    if (row.count > 0) {
+        lost_add_row(lost, &row);
+    }
+}
+
+static int lost_print_list(struct lost *lost)
+{
+    static const char *const headings[] = {"KIND", "NAME", ">ONLY HERE", "READ WITH"};
+    struct program *program = lost->program;
+    int code = EXIT_CODE_OK;
+    table_init(&lost->table, headings, sizeof(headings) / sizeof(headings[0]));
+    if (program->json) {
+        json_object_begin(&lost->json, NULL);
+        json_array_begin(&lost->json, "lost");
+    }
+    for (size_t i = 0; i < lost->first->n_streams; i++) {
+        lost_add_stream(lost, lost->first->streams[i]);
+    }
+    for (size_t i = 0; i < lost->queue_count; i++) {
+        lost_add_queue(lost, lost->queues[i]);
+    }
+    if (program->json) {
+        json_array_end(&lost->json);
+        json_number(&lost->json, "records", lost->records);
+        json_number(&lost->json, "messages", lost->messages);
+        json_object_end(&lost->json);
+        code = program_print_json(program, &lost->json);
+    } else if (lost->rows == 0) {
+        (void)printf("the new cluster has all records and messages of this one\n");
+    } else {
+        code = program_print_table(program, &lost->table);
+        (void)printf("\nonly this cluster has %" PRIu64 " record%s and %" PRIu64 " message%s\n",
+                     lost->records, lost->records == 1 ? "" : "s", lost->messages,
+                     lost->messages == 1 ? "" : "s");
+    }
+    return code == EXIT_CODE_OK && lost->has_unknown
+               ? program_fail(program, WEIR_UNAVAILABLE,
+                              "some shards or queues could not be counted: start all brokers, and "
+                              "try again in a few seconds")
+               : code;
+}
+
+int run_site_lost(struct program *program, const char *const *words)
+{
+    (void)words;
+    struct values values = {.program = program};
+    AUTO(lost_release) struct lost lost = {.program = program};
+    const char *queue = values_text(&values, "--queue");
+    int code = values_finish(&values);
+    code = code == EXIT_CODE_OK ? lost_ask(&lost) : code;
+    if (code != EXIT_CODE_OK) {
+        return code;
+    }
+    return queue != NULL ? lost_print_queue(&lost, queue) : lost_print_list(&lost);
+}
