@@ -25,11 +25,12 @@ from cluster import TREE, Failed, expect, need_program, patient, wait_until
 from tools import tool
 
 
-def java(*options):
+def java(*options, main="KafkaLines"):
     maven.prepare("kafka", "KafkaLines.java")
+    maven.prepare("kafka", f"{main}.java")
     folder = os.path.join(maven.FOLDER, "kafka")
     return [need_program("java"), *maven.THRIFTY, "-Xmx256m", "-Dfile.encoding=UTF-8", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", *options,
-            "-cp", f"{folder}:{folder}/lib/*", "KafkaLines"]
+            "-cp", f"{folder}:{folder}/lib/*", main]
 
 
 def franz_go():
@@ -37,11 +38,11 @@ def franz_go():
     return [need_program("go-kafka")]
 
 
-def kafkajs():
+def kafkajs(program="kafka_lines.cjs"):
     """It has no codec but gzip."""
     folder = os.path.join(TREE, "build", "community-js")
-    npm.prepare(folder, os.path.join(TREE, "tests", "integration", "js", "kafka_lines.cjs"))
-    return [tool("node"), os.path.join(folder, "kafka_lines.cjs")]
+    npm.prepare(folder, os.path.join(TREE, "tests", "integration", "js", program))
+    return [tool("node"), os.path.join(folder, program)]
 
 
 def run(kafka, program, *arguments):

@@ -95,7 +95,7 @@ def compile_source(name, source):
     compiled = os.path.join(folder, os.path.basename(source).replace(".java", ".class"))
     with making(folder):
         if not os.path.exists(compiled) or os.path.getmtime(compiled) < os.path.getmtime(path):
-            done = subprocess.run([need_program("javac"), *(f"-J{option}" for option in THRIFTY), "-cp", "lib/*", "-d", ".", path], cwd=folder,
+            done = subprocess.run([need_program("javac"), *(f"-J{option}" for option in THRIFTY), "-cp", ".:lib/*", "-d", ".", path], cwd=folder,
                                   capture_output=True, text=True, check=False)
             expect(done.returncode == 0, f"javac {source}: {done.stderr[-3000:]}")
 

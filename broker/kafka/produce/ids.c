@@ -1,9 +1,10 @@
 /* InitProducerId. Each loop gives out IDs from a block that it has from the controllers.
  *
  * A shard lets an unknown producer begin anywhere if it has forgotten one with a higher ID
- * (broker/stream/shard/producer_table.h). So a new producer should have a high ID, and an old block is
+ * (broker/stream/shard/producer_table.h), or if its ID is older than the topic. So a new producer should have a high ID, and an old block is
  * used only while the controllers give no other. */
 #include "broker/kafka/produce/private.h"
+#include "proto/route/kafka.h"
 #include "proto/schema/metadata.pb-c.h"
 
 enum {
@@ -50,6 +51,17 @@ static enum kafka_error check_init(const struct kafka_init_producer_id_request *
                : KAFKA_NONE;
 }
 
+static bool is_older_than_a_topic(const struct route *route, uint64_t id)
+{
+    for (uint32_t i = 0; i < route_stream_count(route); i++) {
+        const Weir__KafkaTopic *topic = route_topic(route_stream_at(route, i));
+        if (topic != NULL && id < topic->first_producer_id) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* As in Kafka, a producer without transactions gets a new ID even if it names its old one. */
 void produce_serve_init_producer_id(struct kafka_request *r)
 {
@@ -62,7 +74,8 @@ void produce_serve_init_producer_id(struct kafka_request *r)
     out->error_code = (int16_t)check_init(&r->in.init_producer_id);
     if (out->error_code != KAFKA_NONE) {
         kafka_respond(r);
-    } else if (has_ids && r->came_ms - all->block_ms < BLOCK_LIFE_MS) {
+    } else if (has_ids && r->came_ms - all->block_ms < BLOCK_LIFE_MS &&
+               !is_older_than_a_topic(r->kafka->broker->route, all->next_id)) {
         give_id(r);
     } else {
         kafka_ask_controller(r, RPC_ALLOCATE_PRODUCERS, &allocate.base,

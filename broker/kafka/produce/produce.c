@@ -120,6 +120,7 @@ static void take_partition(struct intake *intake, const struct route_stream *str
     b->result = result;
     b->put.shard = shard->shard;
     b->put.topic_epoch = route_topic_first_epoch(stream, shard->shard);
+    b->put.first_producer_id = route_topic(stream)->first_producer_id;
     b->put.deadline_ms = intake->deadline_ms;
     b->put.encrypt = stream->attributes->encrypted;
     b->put.is_unanswered = r->in.produce.acks == 0;

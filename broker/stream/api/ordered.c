@@ -165,6 +165,7 @@ NODISCARD static enum status try_append(struct api *api, struct api_batch *b, bo
     if (status != STATUS_OK) {
         return status;
     }
+    shard->first_producer_id = b->first_producer_id;
     /* A retry takes nothing, and its sender must learn that it is stored. */
     struct token_batch original;
     if (!shard->is_alone && shard_find_original(shard, &b->header, &original) == STATUS_OK) {

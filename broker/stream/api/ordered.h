@@ -27,6 +27,7 @@ struct api_order {
 struct api_batch {
     uint64_t shard;
     uint32_t topic_epoch;       /* what a leader of an earlier one appends is not in the topic */
+    uint64_t first_producer_id; /* the topic's */
     struct batch_header header; /* the producer's fields */
     struct bytes payload;       /* verified */
     uint64_t data_bytes;        /* what counts for limits, quotas and usage */

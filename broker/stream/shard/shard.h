@@ -168,6 +168,7 @@ struct shard {
     uint64_t tally_end;  /* `tally` is of the batch that ends there; a leader's is the last */
     struct batch_tally tally;
     struct shard_places *places; /* what lookups have found; NULL: there was none */
+    uint64_t first_producer_id;  /* the topic's, as of the last put. The caller's. */
 
     /* Of encryption, in the epoch that we lead (broker/storage/crypt/crypt.h). */
     struct shard_salt {

@@ -10,6 +10,7 @@
 #include "controller/state/command/archive.h"
 #include "controller/state/command/reshard.h"
 #include "lib/kafka_topic/settings.h"
+#include "proto/schema/command_version.h"
 
 enum { ID_BYTES = 16, ID_STREAM_AT = 12 };
 
@@ -165,6 +166,14 @@ static void note_use(struct db *db, Weir__ClusterSettings *settings)
     }
 }
 
+void kafka_topic_note_producers(struct db *db, const Weir__ClusterSettings *settings,
+                                Weir__KafkaTopic *topic)
+{
+    if (settings->command_version >= COMMAND_VERSION_8) {
+        topic->first_producer_id = db_meta(db)->next_producer;
+    }
+}
+
 void kafka_topic_begin(struct control *c, uint32_t stream)
 {
     uint8_t *id = c->attributes->kafka->id.data;
@@ -172,6 +181,7 @@ void kafka_topic_begin(struct control *c, uint32_t stream)
     for (int i = ID_STREAM_AT; i < ID_BYTES; i++) {
         id[i] = (uint8_t)(stream >> 8 * (ID_BYTES - 1 - i));
     }
+    kafka_topic_note_producers(c->db, c->settings, c->attributes->kafka);
     note_use(c->db, c->settings);
 }
 

@@ -11,6 +11,9 @@ bool control_kafka(struct control *c);
 NODISCARD bool kafka_topic_prepare(struct control *c, const Weir__CmdCreateStream *in);
 /* Before a new topic's attributes are stored. */
 void kafka_topic_begin(struct control *c, uint32_t stream);
+/* The topic gets new shards, which cannot know the sequence of any producer that exists now. */
+void kafka_topic_note_producers(struct db *db, const Weir__ClusterSettings *settings,
+                                Weir__KafkaTopic *topic);
 
 /* For a deleted topic that comes back, without its groups' offsets. */
 void kafka_topic_renew_id(struct db *db, Weir__StreamAttributes *attributes);
