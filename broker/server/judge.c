@@ -33,6 +33,8 @@ static const ProtobufCMessageDescriptor *shard_request(enum rpc_method method)
         return &weir__resolve__descriptor;
     case RPC_LOCATE:
         return &weir__locate__descriptor;
+    case RPC_DELETE_RECORDS:
+        return &weir__delete_records__descriptor;
     default:
         return NULL;
     }

@@ -32,6 +32,7 @@ static const struct method {
     {RPC_SUBSCRIBE, SCOPE_GROUP, &weir__subscribe__descriptor},
     {RPC_RESOLVE, SCOPE_GROUP, &weir__resolve__descriptor},
     {RPC_LOCATE, SCOPE_GROUP, &weir__locate__descriptor},
+    {RPC_DELETE_RECORDS, SCOPE_GROUP, &weir__delete_records__descriptor},
     {RPC_PRODUCER_MARK, SCOPE_GROUP, &weir__producer_mark__descriptor},
     {RPC_HOT_KEYS, SCOPE_GROUP, &weir__get_hot_keys__descriptor},
     {RPC_ARCHIVE_FETCH, SCOPE_GROUP, &weir__read__descriptor},

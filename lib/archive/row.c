@@ -306,6 +306,19 @@ static bool expire(struct archive_row *row, const struct archive_change *change,
     return true;
 }
 
+static bool trim_deleted(struct archive_row *row, const struct archive_start *first)
+{
+    if (row->state != ARCHIVE_ACTIVE || first->offset < row->first.offset ||
+        first->offset > row->tip.end || first->ordinal > row->tip.ordinal_end) {
+        return false;
+    }
+    if (first->offset > row->first.offset) {
+        archive_row_trim(row, first->offset);
+    }
+    row->first.ordinal = max_u64(row->first.ordinal, first->ordinal);
+    return true;
+}
+
 static bool mark(struct archive_row *row, const struct archive_change *change,
                  const struct archive_context *context)
 {
@@ -387,6 +400,8 @@ static bool apply_fenced(struct archive_row *row, const struct archive_change *c
         return commit(row, change);
     case ARCHIVE_EXPIRE:
         return expire(row, change, context);
+    case ARCHIVE_TRIM:
+        return trim_deleted(row, &change->first);
     case ARCHIVE_MARK:
         return mark(row, change, context);
     case ARCHIVE_ADOPT:

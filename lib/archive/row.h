@@ -120,6 +120,7 @@ enum archive_change_kind {
     ARCHIVE_DAMAGE = 8,   /* `range`: DAMAGED, GAP or FORK */
     ARCHIVE_REPAIRED = 9, /* that `range` is sound again */
     ARCHIVE_JUMP = 10,    /* the archive goes on at `tip`, after a GAP that was given up */
+    ARCHIVE_TRIM = 11,    /* offset and ordinal of `first`: what lies below them was deleted */
 };
 
 struct archive_change {

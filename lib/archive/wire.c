@@ -194,7 +194,7 @@ bool archive_row_read(const Weir__ArchiveRow *in, struct archive_row *out)
 bool archive_change_read(const Weir__ArchiveChange *in, struct archive_change *out)
 {
     *out = (struct archive_change){0};
-    if (in->kind < ARCHIVE_TAKE || in->kind > ARCHIVE_JUMP) {
+    if (in->kind < ARCHIVE_TAKE || in->kind > ARCHIVE_TRIM) {
         return false;
     }
     CHANGE_FIELDS(COPY)

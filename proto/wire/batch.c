@@ -94,6 +94,25 @@ static bool encryption_is_legal(const struct batch_header *h)
     return memcmp(h->key_salt, none, sizeof(none)) == 0;
 }
 
+struct batch_floor batch_floor_of(const struct batch_header *h)
+{
+    CHECK(h->control_type == BATCH_FLOOR);
+    return (struct batch_floor){.offset = get_u64(h->dedup_token),
+                                .ordinal = get_u64(h->dedup_token + 8),
+                                .control_before = h->producer_seq};
+}
+
+/* A FLOOR deletes only what lies before it. */
+static bool floor_is_legal(const struct batch_header *h)
+{
+    if (h->control_type != BATCH_FLOOR) {
+        return true;
+    }
+    const struct batch_floor floor = batch_floor_of(h);
+    return h->producer_id == 0 && floor.offset <= h->base_offset && floor.ordinal > 0 &&
+           floor.ordinal <= h->ordinal_end && floor.control_before <= h->base_offset;
+}
+
 /* What a correct CRC cannot promise: a writer of another version, or a hostile one. */
 static bool fields_are_legal(const struct batch_header *h)
 {
@@ -101,7 +120,7 @@ static bool fields_are_legal(const struct batch_header *h)
     uint32_t payload_max =
         (uint32_t)BATCH_PAYLOAD_MAX + ((h->flags & BATCH_ENCRYPTED) != 0 ? BATCH_SEAL_BYTES : 0);
     if ((h->flags & ~(unsigned)(BATCH_CONTROL | BATCH_ENCRYPTED)) != 0 ||
-        h->control_type > BATCH_LINEAGE || is_control != (h->control_type != BATCH_CONTROL_NONE)) {
+        h->control_type > BATCH_FLOOR || is_control != (h->control_type != BATCH_CONTROL_NONE)) {
         return false;
     }
     uint32_t count_max = h->control_type == BATCH_LINEAGE ? BATCH_LINEAGE_OFFSETS
@@ -109,7 +128,7 @@ static bool fields_are_legal(const struct batch_header *h)
                          : h->codec == BATCH_CODEC_KAFKA  ? BATCH_KAFKA_RECORDS_MAX
                                                           : BATCH_RECORDS_MAX;
     if (h->count == 0 || h->count > count_max || h->payload_bytes > payload_max ||
-        !encryption_is_legal(h) || !ordinals_are_legal(h)) {
+        !encryption_is_legal(h) || !ordinals_are_legal(h) || !floor_is_legal(h)) {
         return false;
     }
     return h->base_offset <= BATCH_OFFSET_MAX - h->count && h->generation <= BATCH_GENERATION_MAX;
@@ -256,21 +275,36 @@ void batch_make_epoch_start(const struct epoch_start *start, const struct batch_
     *out = h;
 }
 
+/* Completes a control batch whose payload is its append time. */
+static void make_timed(struct batch_header *h, const struct batch_slot *slot, uint8_t *at)
+{
+    static_assert((int)FLOOR_BYTES == (int)SEAL_BYTES, "both have this payload");
+    uint8_t *payload = at + BATCH_HEADER_BYTES;
+    put_u64(payload, slot->append_ms);
+    h->payload_crc = crc32c(0, payload, SEAL_BYTES);
+    h->payload_bytes = SEAL_BYTES;
+    h->count = 1;
+    h->flags = BATCH_CONTROL;
+    fill_slot(h, slot);
+    batch_header_encode(h, at);
+}
+
 void batch_make_seal(const struct batch_slot *slot, uint8_t at[BATCH_HEADER_BYTES + SEAL_BYTES],
                      struct batch_header *out)
 {
-    uint8_t *payload = at + BATCH_HEADER_BYTES;
-    put_u64(payload, slot->append_ms);
-    struct batch_header h = {
-        .payload_crc = crc32c(0, payload, SEAL_BYTES),
-        .payload_bytes = SEAL_BYTES,
-        .count = 1,
-        .flags = BATCH_CONTROL,
-        .control_type = BATCH_SEAL,
-    };
-    fill_slot(&h, slot);
-    batch_header_encode(&h, at);
-    *out = h;
+    *out = (struct batch_header){.control_type = BATCH_SEAL};
+    make_timed(out, slot, at);
+}
+
+void batch_make_floor(const struct batch_floor *floor, const struct batch_slot *slot,
+                      uint8_t at[BATCH_HEADER_BYTES + FLOOR_BYTES], struct batch_header *out)
+{
+    *out =
+        (struct batch_header){.control_type = BATCH_FLOOR, .producer_seq = floor->control_before};
+    put_u64(out->dedup_token, floor->offset);
+    put_u64(out->dedup_token + 8, floor->ordinal);
+    make_timed(out, slot, at);
+    CHECK(floor_is_legal(out));
 }
 
 enum status epoch_start_decode(struct bytes payload, struct epoch_start *out)

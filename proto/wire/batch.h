@@ -91,6 +91,7 @@ enum batch_control {
     BATCH_EPOCH_START = 1, /* first batch of an epoch; payload: see epoch_start below */
     BATCH_SEAL = 2,        /* the shard is closed: only control batches follow; payload below */
     BATCH_LINEAGE = 3,     /* EPOCH_START of a forced recovery: payload as there */
+    BATCH_FLOOR = 4,       /* earlier records of a Kafka topic are deleted: see batch_floor below */
 };
 
 /* A LINEAGE takes so many offsets: more than can have been lost. So no offset, and no sequence
@@ -269,6 +270,22 @@ void batch_make_epoch_start(const struct epoch_start *start, const struct batch_
 enum { SEAL_BYTES = 8 };
 void batch_make_seal(const struct batch_slot *slot, uint8_t at[BATCH_HEADER_BYTES + SEAL_BYTES],
                      struct batch_header *out);
+
+/* What a FLOOR says. All of it is in the header, which is all that the producer table and the
+ * archive's heads keep: `offset` and `ordinal` in place of the token, and `control_before` in place
+ * of the producer's sequence number. The payload is as of a SEAL. Only logs with ordinals have one.
+ *
+ * If the last deleted record is in a KPL aggregate whose later user records stay, `offset` is that of
+ * the aggregate. */
+struct batch_floor {
+    uint64_t offset;         /* right behind the last deleted record; 0 with `ordinal` 0: none is */
+    uint64_t ordinal;        /* the records below it are deleted */
+    uint32_t control_before; /* so many offsets right before the FLOOR hold no record */
+};
+enum { FLOOR_BYTES = 8 };
+void batch_make_floor(const struct batch_floor *floor, const struct batch_slot *slot,
+                      uint8_t at[BATCH_HEADER_BYTES + FLOOR_BYTES], struct batch_header *out);
+struct batch_floor batch_floor_of(const struct batch_header *h);
 
 /* CORRUPT: not EPOCH_START_BYTES long. The payload's CRC is the caller's (batch_decode()). */
 NODISCARD enum status epoch_start_decode(struct bytes payload, struct epoch_start *out);

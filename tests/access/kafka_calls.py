@@ -44,6 +44,8 @@ def topics():
         {"name": "{new_stream}", "num_partitions": 1, "replication_factor": -1, "assignments": [], "configs": []}]})
     for how, wanted in {"by name": {"name": TOPIC}, "by ID": {"name": None, "topic_id": topic_id}}.items():
         yield request(f"DeleteTopics {how}", "kinesis_DeleteStream kafka_topic", {"timeout_ms": 20000, "topics": [wanted]})
+    yield request("DeleteRecords", "kinesis_DecreaseStreamRetentionPeriod kafka_topic",
+                  {"timeout_ms": 20000, "topics": [{"name": TOPIC, "partitions": [{"partition_index": 0, "offset": -1}]}]}, given="kafka_record", changes=None)
     resource = {"resource_type": TOPIC_RESOURCE, "resource_name": TOPIC}
     yield look("DescribeConfigs", "kinesis_DescribeStreamSummary kafka_topic", {"resources": [resource | {"configuration_keys": None}]})
     for rule, name, text in (("IncreaseStreamRetentionPeriod", "retention.ms", "-1"), ("IncreaseStreamRetentionPeriod", "cleanup.policy", "compact"),

@@ -39,6 +39,7 @@ def streams():
                  is_released=False)
     yield change("kinesis_UpdateStreamMode stream", "weirctl stream kafka {stream} off", "PUT /streams/{stream}/kafka state=off",
                  given=topic, is_released=False)
+    yield change("kinesis_DecreaseStreamRetentionPeriod stream", "weirctl stream trim {stream} all", given=topic, changes=None, is_released=False)
     for rule, setting in (("IncreaseStreamRetentionPeriod", "cleanup.policy=compact"), ("DecreaseStreamRetentionPeriod", "retention.bytes=5000000"),
                           ("UpdateMaxRecordSize", "max.message.bytes=5000"), ("UpdateStreamMode", "segment.ms=5000")):
         yield change(f"kinesis_{rule} stream", f"{topic} --set {setting}", given=topic, lookups="kinesis:ListShards", is_released=False)
@@ -328,7 +329,7 @@ def methods():
             yield frames(method, rule, since="2ec14c71")
         elif method in ("RISKS", "FLOW_ACKNOWLEDGE", "TEAMS", "TEAM_CONTROL", "UPGRADE_STATUS", "UPGRADE_FINISH"):
             yield frames(method, rule, is_released=False)
-        elif method == "LOCATE":
+        elif method in ("LOCATE", "DELETE_RECORDS"):
             yield frames(method, f"{rule} stream", {1: lambda scene: scene.stream.shard}, is_released=False)
         elif rule != "NO_RULE":
             yield frames(method, f"{rule} stream", {1: lambda scene: scene.stream.shard}) if check == "ON_SHARD" else frames(method, rule)

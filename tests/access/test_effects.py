@@ -36,7 +36,7 @@ CONTROLS = {"kinesis_GetRecords": "records", "weir get {stream}": "records", "GE
             "lambda_DeleteEventSourceMapping": "-mappings", "weirctl sql delete {sql}": "-sql", "weirctl app delete {app}": "-checkpoints",
             "weirctl delivery target delete {target}": "-targets", "weirctl delivery schema delete {schema}": "-schemas",
             "Fetch": "records", "DeleteTopics by name": "-records", "IncrementalAlterConfigs retention.ms=86400000": "-records",
-            "DeleteGroups": "-checkpoints"}
+            "DeleteRecords": "-records", "DeleteGroups": "-checkpoints"}
 MAIN = "kms_Decrypt", "weir get {stream}", "sqs_PurgeQueue"
 DRAINS_LATER = "--invoke", "CreateEventSourceMapping"  # the next user would be blamed for the messages that the function consumes
 KEEPS_THE_MARK = "give the target's secret again"  # to a user who may update the target, but does not know its marked secret

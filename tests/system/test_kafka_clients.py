@@ -23,10 +23,10 @@ CLIENTS = "java", "franz_go", "kafkajs", "kcat"
 PAD = "ab" * 100  # clients do not compress what would grow
 SKIP = 1 << 40
 FIXED_SHARDS = "a topic's shards are fixed"
-# Of a transaction, CreatePartitions and DeleteRecords. Clients drop some of Weir's messages, and the last has no field for one.
-REFUSALS = {"java": ("TransactionalIdAuthorizationException", FIXED_SHARDS, "does not support DELETE_RECORDS"),
-            "franz_go": ("TRANSACTIONAL_ID_AUTHORIZATION_FAILED", FIXED_SHARDS, "will not know how to handle the request"),
-            "kafkajs": ("Failed to find group coordinator", "is not supported", "does not support")}
+# Of a transaction and CreatePartitions. Clients drop some of Weir's messages.
+REFUSALS = {"java": ("TransactionalIdAuthorizationException", FIXED_SHARDS),
+            "franz_go": ("TRANSACTIONAL_ID_AUTHORIZATION_FAILED", FIXED_SHARDS),
+            "kafkajs": ("Failed to find group coordinator", "is not supported")}
 MSK = "software.amazon.msk.auth.iam"
 MSK_LOGINS = {
     "OAUTHBEARER": {"sasl.jaas.config": "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required;",
@@ -109,7 +109,7 @@ def test_a_client_manages_topics_and_hears_what_is_not_built(cluster, kafka, cli
         assert cluster.json("weirctl", "stream", "describe", topic)["retention_hours"] == 3
         assert "config" in session.refusal("set", topic, "no.such", 1).lower()
         session.do("write", topic, "none", *["null", "v"] * 3)
-        for command, shown in zip(("transact", "grow", "trim"), REFUSALS[client]):
+        for command, shown in zip(("transact", "grow"), REFUSALS[client]):
             assert shown in session.refusal(command, topic)
         assert session.do("count", topic) == "3"
         session.do("delete", topic)

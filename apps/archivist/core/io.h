@@ -25,6 +25,7 @@ struct archive_log {
     struct archive_tip start;
     uint64_t commit, pending_bytes, seal_end;
     uint64_t floor; /* nobody needs what is below it; 0: there is no such offset */
+    uint64_t deleted_end, deleted_ordinal; /* of a topic: what was deleted; 0: nothing */
     uint32_t generation;
     bool has_tip;
 };

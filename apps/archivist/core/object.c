@@ -253,11 +253,39 @@ static void remove_producer(struct buf *producers, size_t at)
     memmove(producers->data + at, producers->data + at + BATCH_HEADER_BYTES, producers->size - at);
 }
 
+/* A FLOOR is the only header without a producer's ID. It comes first, and never expires. */
+static size_t floor_bytes(const struct buf *producers)
+{
+    return producers->size > 0 && get_u64(producers->data + PRODUCER_ID_AT) == 0
+               ? BATCH_HEADER_BYTES
+               : 0;
+}
+
+static enum status note_floor(struct buf *producers, const uint8_t header[BATCH_HEADER_BYTES])
+{
+    if (floor_bytes(producers) == 0) {
+        if (producers->size >= (size_t)ARCHIVE_PRODUCERS_MAX * BATCH_HEADER_BYTES) {
+            remove_producer(producers, 0);
+        }
+        enum status status = buf_append(producers, header, BATCH_HEADER_BYTES);
+        if (status != STATUS_OK) {
+            return status;
+        }
+        memmove(producers->data + BATCH_HEADER_BYTES, producers->data,
+                producers->size - BATCH_HEADER_BYTES);
+    }
+    memcpy(producers->data, header, BATCH_HEADER_BYTES);
+    return STATUS_OK;
+}
+
 /* Other producers have no mark to go on from: after a restore they begin a new epoch. */
 enum status archive_head_note(struct archive_head *head, const struct batch_header *h,
                               const uint8_t header[BATCH_HEADER_BYTES])
 {
     struct buf *all = &head->producers;
+    if (h->control_type == BATCH_FLOOR) {
+        return note_floor(all, header);
+    }
     if (!PRODUCER_IS_NAMED(h->producer_id)) {
         return STATUS_OK;
     }
@@ -267,10 +295,11 @@ enum status archive_head_note(struct archive_head *head, const struct batch_head
             break;
         }
     }
-    while (all->size > 0 &&
+    const size_t oldest = floor_bytes(all);
+    while (all->size > oldest &&
            (all->size >= (size_t)ARCHIVE_PRODUCERS_MAX * BATCH_HEADER_BYTES ||
-            get_u64(all->data + PRODUCER_MS_AT) + PRODUCER_KEPT_MS < h->append_ms)) {
-        remove_producer(all, 0);
+            get_u64(all->data + oldest + PRODUCER_MS_AT) + PRODUCER_KEPT_MS < h->append_ms)) {
+        remove_producer(all, oldest);
     }
     return buf_append(all, header, BATCH_HEADER_BYTES);
 }

@@ -75,6 +75,7 @@ static bool piece_is_due(const struct archive_job *job, const struct archive_log
     return log->pending_bytes >= archive_piece_room(false) || log->seal_end != 0 ||
            log->generation > job->row.tip.generation ||
            max_u64(log->floor, job->tenure->floor.commit) > job->row.tip.end ||
+           (log->deleted_end > job->row.tip.end && age_ms >= view->lag_ms * 3 / 4) ||
            (log->pending_bytes >= ARCHIVE_PIECE_BYTES_MIN &&
             (age_ms >= view->lag_ms * 3 / 4 || job->tenure->safe_ms < view->flush_ms)) ||
            age_ms >= min_u64(PIECE_MS_MAX, min_u64(view->local_ms, view->retention_ms) / 2);
@@ -174,12 +175,33 @@ static void note_floor(struct archive_job *job, const struct archive_log *log)
     }
 }
 
+/* A16: first follows a topic's floor as far as pieces have it. OK: it is there already. */
+static enum status follow_deletion(struct archive_job *job, const struct archive_log *log)
+{
+    const struct archive_row *row = &job->row;
+    const struct archive_start first = {.offset = min_u64(log->deleted_end, row->tip.end),
+                                        .ordinal =
+                                            min_u64(log->deleted_ordinal, row->tip.ordinal_end)};
+    bool is_higher = first.offset > row->first.offset ||
+                     (first.offset == row->first.offset && first.ordinal > row->first.ordinal);
+    if (!is_higher || row->chain_ms == 0) {
+        return STATUS_OK;
+    }
+    if (!job_has_lease(job)) {
+        return job_take(job);
+    }
+    enum status status =
+        job_change(job, (struct archive_change){.kind = ARCHIVE_TRIM, .first = first}, none);
+    return status == STATUS_OK ? STATUS_MORE : status;
+}
+
 /* A repair can take over new pieces, but no other change of the row. */
 static enum status look_at_log(struct archive_job *job, bool only_appends)
 {
     const struct archive_row *row = &job->row;
     struct archive_log log;
     enum status status = job->io->tell(job->io->context, row, NULL, &log, &job->error);
+    status = status == STATUS_OK && !only_appends ? follow_deletion(job, &log) : status;
     if (status != STATUS_OK) {
         return status;
     }

@@ -169,6 +169,8 @@ static enum status tell(void *context, const struct archive_row *row,
                                 .pending_bytes = log->pending_bytes,
                                 .seal_end = log->seal_end,
                                 .floor = log->floor,
+                                .deleted_end = log->deleted_end,
+                                .deleted_ordinal = log->deleted_ordinal,
                                 .generation = log->generation,
                                 .has_tip = log->has_tip};
     weir__archive_log__free_unpacked(log, NULL);

@@ -6,6 +6,7 @@
 #include "base/trace.h"
 #include "broker/stream/shard/archive.h"
 #include "broker/stream/shard/due.h"
+#include "broker/stream/shard/floor.h"
 #include "proto/schema/archive_rules.h"
 #include "proto/schema/site_rules.h"
 
@@ -90,8 +91,7 @@ static bool expire(struct shard *shard, uint64_t now_ms, uint64_t cutoff_ms)
     return shard_log_read_age(shard->log, cutoff_ms);
 }
 
-/* Nothing below `limit` is needed here (A7), so it has no pace. True: there is more to do soon. */
-static bool drop_unneeded(struct shard *shard, uint64_t cutoff_ms, uint64_t limit, const char *why)
+static void drop_before(struct shard *shard, uint64_t cutoff_ms, uint64_t limit, const char *why)
 {
     uint64_t offset = shard_log_retention(shard->log, cutoff_ms, below_seal(shard, limit));
     if (offset > shard->log_start) {
@@ -101,6 +101,12 @@ static bool drop_unneeded(struct shard *shard, uint64_t cutoff_ms, uint64_t limi
               (unsigned long long)offset, why,
               status == STATUS_OK ? "dropped" : status_text(status));
     }
+}
+
+/* Nothing below `limit` is needed here (A7), so it has no pace. True: there is more to do soon. */
+static bool drop_unneeded(struct shard *shard, uint64_t cutoff_ms, uint64_t limit, const char *why)
+{
+    drop_before(shard, cutoff_ms, limit, why);
     if (shard_log_needs_roll(shard->log, cutoff_ms)) {
         /* Only if that lets the segment go. */
         return shard_log_records(shard->log, shard->commit, shard->seal_end).end <= limit &&
@@ -154,6 +160,33 @@ static void drop_excess(struct shard *shard, const Weir__StreamAttributes *attri
     }
 }
 
+/* Whether the last segment should end, so that a later floor lets it go. */
+static bool holds_much_deleted(const struct shard *shard, uint64_t deleted_end)
+{
+    struct log_segment last;
+    if (!shard_log_segment_near(shard->log, shard->end, &last) || last.base >= deleted_end ||
+        shard_log_records(shard->log, shard->commit, shard->seal_end).end <=
+            max_u64(last.base, shard->log_start)) {
+        return false;
+    }
+    return deleted_end == shard->end ||
+           shard_log_bytes_between(shard->log, max_u64(last.base, shard->log_start), deleted_end,
+                                   NULL) >= RETENTION_DELETED_BYTES;
+}
+
+/* What lies below the floor needs no clock either. An archive must get it first, or its chain would
+ * have a gap (A7). True: there is more to do soon. */
+static bool drop_deleted(struct shard *shard, const Weir__StreamAttributes *attributes)
+{
+    uint64_t deleted_end = shard_deleted_end(shard);
+    if (deleted_end <= shard->log_start || attributes->lacks_archive) {
+        return false;
+    }
+    uint64_t limit = attributes->archive_local_s != 0 ? shard_archive_limit(shard) : shard->commit;
+    drop_before(shard, UINT64_MAX, min_u64(limit, deleted_end), "deleted");
+    return holds_much_deleted(shard, deleted_end) && shard_append_roll(shard) == STATUS_OK;
+}
+
 bool retention_run(struct shards *shards, const struct route *route, const struct peers *peers,
                    uint64_t now_ms, uint64_t wall_ms)
 {
@@ -176,6 +209,10 @@ bool retention_run(struct shards *shards, const struct route *route, const struc
         uint64_t local_ms = stream->attributes->archive_local_s * UINT64_C(1000);
         shard_archive_refresh(shard);
         drop_excess(shard, stream->attributes);
+        if (drop_deleted(shard, stream->attributes)) {
+            shard_mark(shard, SHARD_TASK_RETENTION);
+            soon = true;
+        }
         if (shard->commit == shard->log_start ||
             !retention_clock_is_confirmed(shard, peers, wall_ms)) {
             continue;

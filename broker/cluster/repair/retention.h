@@ -14,6 +14,8 @@ enum {
     /* A shard loses so many full segments, or else segments so many times as fast as it took them. */
     RETENTION_SEGMENTS_PER_MINUTE = 2,
     RETENTION_SPEED = 4,
+    /* A shard's last segment ends once so much of it is deleted, or all of it. */
+    RETENTION_DELETED_BYTES = 1024 * 1024,
 };
 
 /* Whether at least two brokers of the shard's replicas, this one included, agree about the time. */

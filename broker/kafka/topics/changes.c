@@ -18,6 +18,7 @@ enum {
 const struct kafka_part kafka_topics_part = {
     .handlers = {[KAFKA_API_CREATE_TOPICS] = {.handle = serve_create_topics},
                  [KAFKA_API_DELETE_TOPICS] = {.handle = serve_delete_topics},
+                 [KAFKA_API_DELETE_RECORDS] = {.handle = serve_delete_records},
                  [KAFKA_API_DESCRIBE_CONFIGS] = {.handle = serve_describe_configs},
                  [KAFKA_API_INCREMENTAL_ALTER_CONFIGS] = {.handle =
                                                               serve_incremental_alter_configs},

@@ -66,6 +66,7 @@ static inline char *borrowed(const char *text)
 
 void serve_create_topics(struct kafka_request *r);
 void serve_delete_topics(struct kafka_request *r);
+void serve_delete_records(struct kafka_request *r);
 void serve_describe_configs(struct kafka_request *r);
 void serve_incremental_alter_configs(struct kafka_request *r);
 void serve_alter_configs(struct kafka_request *r);

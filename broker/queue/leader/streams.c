@@ -12,6 +12,8 @@
 #include "base/text.h"
 #include "base/trace.h"
 #include "broker/queue/leader/streams.h"
+#include "broker/stream/shard/floor.h"
+#include "proto/route/kafka.h"
 #include "proto/schema/archive_rules.h"
 #include "proto/schema/data.pb-c.h"
 #include "proto/schema/stream_expiry.h"
@@ -293,6 +295,13 @@ uint64_t streams_retention_ms(void *context, uint32_t stream)
 
 /* ---- reading ---- */
 
+static void note_first(const struct leadership *l, struct source *source,
+                       const Weir__ReadReply *reply)
+{
+    source->first = max_u64(source->first, reply->log_start);
+    source->first_ms = ledgers_now_ms(l->set);
+}
+
 static void take_batches(struct outgoing_call *call, const struct leader_reply *reply)
 {
     struct leadership *l = call->leadership;
@@ -310,6 +319,7 @@ static void take_batches(struct outgoing_call *call, const struct leader_reply *
         note_failure(l, source, status, reason_of(reply, status));
     } else {
         source->reason[0] = '\0';
+        note_first(l, source, message);
         source->commit = max_u64(source->commit, message->commit);
         source->end = message->ended ? min_u64(source->end, message->next_offset) : source->end;
         if (message->next_offset >= source->read_to) {
@@ -402,6 +412,50 @@ NODISCARD static enum status fetch(struct leadership *l, struct source *source, 
     return STATUS_MORE;
 }
 
+static void on_first(struct outgoing_call *call, const struct leader_reply *reply)
+{
+    struct source *source = call->owner;
+    enum status status;
+    const Weir__ReadReply *message =
+        requests_unpack(call, reply, &weir__read_reply__descriptor, &status);
+    source->is_asking_first = false;
+    if (message != NULL) {
+        note_first(call->leadership, source, message);
+    } else {
+        note_failure(call->leadership, source, status, reason_of(reply, status));
+    }
+    ledger_on_read(call->leadership->core);
+}
+
+/* A topic's records may be deleted while the cache has them. OK: `first` is recent enough to tell. A
+ * poll at the tip would have been answered at the FLOOR. */
+NODISCARD static enum status refresh_first(struct leadership *l, struct source *source)
+{
+    uint64_t now_ms = ledgers_now_ms(l->set);
+    if (source->is_polling || now_ms < source->first_ms + FLOOR_TRUSTED_MS) {
+        return STATUS_OK;
+    }
+    if (source->failed_ms != 0 && now_ms < source->failed_ms + READ_FAILURE_MS) {
+        source->is_awaited = true;
+        return source->failure;
+    }
+    Weir__Read message = read_at(l, source, BATCH_OFFSET_MAX);
+    message.uncounted = true;
+    struct outgoing_call *call =
+        source->is_asking_first ? NULL : ask(l, source, RPC_READ, &message.base);
+    if (call != NULL) {
+        call->on_reply = on_first;
+        source->is_asking_first = true;
+    }
+    return STATUS_MORE;
+}
+
+static bool is_of_topic(const struct leadership *l, const struct source *source)
+{
+    return route_topic(route_stream(l->set->options.route, (uint32_t)(source->shard >> 32))) !=
+           NULL;
+}
+
 /* Records that arrived earlier are not the queue's, or not any more. */
 static uint64_t horizon_ms(struct leadership *l, const struct source *source)
 {
@@ -434,6 +488,7 @@ enum status streams_read(void *context, const struct ledger_position *position,
         expired_note_control(l, source, position);
     }
     uint64_t offset = max_u64(position->offset, source->floor), lost = 0;
+    const bool is_topic = is_of_topic(l, source);
     struct cached_record found;
     for (; cache_find(&source->cached, offset, &found); offset = found.batch_end) {
         if (found.is_control) {
@@ -441,6 +496,11 @@ enum status streams_read(void *context, const struct ledger_position *position,
         } else if (found.append_ms < horizon_ms(l, source)) {
             source->floor = found.batch_end;
             source->is_floor_stale = true;
+        } else if (is_topic && offset < source->first) {
+            source->floor = found.batch_end = source->first;
+            source->is_floor_stale = true;
+        } else if (is_topic && (status = refresh_first(l, source)) != STATUS_OK) {
+            return status;
         } else {
             expired_note_start(l, source, position, lost == 0 ? offset : 0);
             *out = (struct ledger_stream_record){

@@ -19,8 +19,11 @@ struct source {
     bool is_floor_stale; /* ... and perhaps nothing for long above it */
     uint64_t read_to;    /* the highest offset that a read has reached ... */
     uint64_t tip_ms;     /* ... and when that was the tip; 0: it was not */
-    uint64_t end;        /* of a closed shard; UINT64_MAX: not known */
-    bool is_awaited;     /* the core was told that there is nothing */
+    uint64_t first,
+        first_ms; /* the shard's first offset as of the last reply, and when that came */
+    bool is_asking_first;
+    uint64_t end;    /* of a closed shard; UINT64_MAX: not known */
+    bool is_awaited; /* the core was told that there is nothing */
 
     struct offset_span move;    /* of the cursor, until the next tick stores it */
     struct offset_span control; /* control batches that were read at the cursor */

@@ -46,7 +46,7 @@ bool log_segment_is_old(const struct shard_log *log, const struct segment *segme
     }
     if (log_batch_is_roll(h, log->last.epoch) ||
         (log->kept_bytes != 0 && segment->bytes >= log->kept_bytes / SEGMENTS_PER_RETENTION) ||
-        (log->local_s != 0 && h->control_type == BATCH_SEAL)) {
+        ((log->local_s != 0 || h->has_ordinals) && h->control_type == BATCH_SEAL)) {
         return true;
     }
     uint64_t step = segment_step_ms(log);

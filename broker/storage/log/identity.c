@@ -212,17 +212,32 @@ void store_require_groups(struct store *store)
     }
 }
 
-enum status store_require_ordinals(struct store *store)
+NODISCARD static enum status require_format(struct store *store, uint32_t format, bool *has_it)
 {
-    if (store->has_ordinals || store->out != STATUS_OK) {
+    if (*has_it || store->out != STATUS_OK) {
         return store->out;
     }
-    enum status status = store_raise_format(store, DIRECTORY_WITH_ORDINALS);
-    store->has_ordinals = status == STATUS_OK;
+    enum status status = store_raise_format(store, format);
+    *has_it = status == STATUS_OK;
     if (status == STATUS_IO || status == STATUS_CORRUPT) {
         store->out = STATUS_IO;
     }
     return status == STATUS_OK || store->out != STATUS_OK ? store->out : STATUS_BUSY;
+}
+
+enum status store_require_ordinals(struct store *store)
+{
+    return require_format(store, DIRECTORY_WITH_ORDINALS, &store->has_ordinals);
+}
+
+enum status store_require_floors(struct store *store)
+{
+    return require_format(store, DIRECTORY_WITH_FLOORS, &store->has_floors);
+}
+
+bool store_has_floors(const struct store *store)
+{
+    return store->has_floors;
 }
 
 bool store_has_ordinals(const struct store *store)

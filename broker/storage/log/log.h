@@ -114,6 +114,9 @@ void store_require_groups(struct store *store);
  * BUSY: not now. IO: the disk is out. */
 NODISCARD enum status store_require_ordinals(struct store *store);
 bool store_has_ordinals(const struct store *store); /* false: no batch here is of format 2 */
+/* The same pair for FLOOR batches. */
+NODISCARD enum status store_require_floors(struct store *store);
+bool store_has_floors(const struct store *store);
 
 /* Writes the cluster's id into the identity when it has none. WRONG_CLUSTER when it has another.
  * Blocks for a sync. */
@@ -302,6 +305,9 @@ bool shard_log_dropped_end_is_exact(const struct shard_log *log);
 
 /* Where the newest roll batch ends; 0: none is known. */
 uint64_t shard_log_roll_end(const struct shard_log *log);
+/* The offsets [begin, end) hold no record: they end with the newest FLOOR. It is not stored, but
+ * makes counts of records exact, as long as no record follows. */
+void shard_log_set_floor_gap(struct shard_log *log, uint64_t begin, uint64_t end);
 
 /* What consumers can read below offset `end`: how many records, and where the newest of them ends. The
  * rest is control batches; `seal_end`: where that one ends, 0: there is none. */

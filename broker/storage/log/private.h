@@ -85,8 +85,9 @@ struct shard_log {
     uint32_t disk_gen, promised;
     struct log_point last;
     uint64_t log_start, commit_hint, uncertain_end;
-    uint64_t seal_end;      /* where the log's SEAL ends, 0: it has none */
-    uint64_t roll_end;      /* where its newest roll batch ends (expiry.h), 0: none is known */
+    uint64_t seal_end; /* where the log's SEAL ends, 0: it has none */
+    uint64_t roll_end; /* where its newest roll batch ends (expiry.h), 0: none is known */
+    uint64_t floor_gap_begin, floor_gap_end; /* see shard_log_set_floor_gap() */
     uint64_t segment_ms;    /* for about so long a segment takes batches; 0: until it is full */
     uint64_t kept_bytes;    /* see shard_log_set_kept_bytes() */
     uint32_t local_s;       /* of an archived stream; 0: it is not */
@@ -216,6 +217,7 @@ struct store {
     int lock_fd, event_fd;
     pthread_mutex_t identity_lock; /* held while its format is raised */
     bool has_ordinals;             /* the directory's format allows batches of format 2 */
+    bool has_floors;               /* ... and FLOOR batches */
     uint64_t refusals;             /* as in struct store_status */
 
     struct idmap map;

@@ -1,6 +1,7 @@
 /* How many of a log's offsets are records of producers, and when those arrived. */
 #include <stdlib.h>
 
+#include "base/minmax.h"
 #include "broker/storage/log/private.h"
 
 /* Each epoch begins with a control batch: a LINEAGE, the only one of that size, or an EPOCH_START. */
@@ -29,19 +30,38 @@ struct log_records log_history_records(const struct epoch_pair *history, uint32_
     return r;
 }
 
-struct log_records log_records_between(const struct shard_log *log, uint64_t start, uint64_t end,
-                                       uint64_t seal_end)
+static struct log_records join_records(struct log_records before, struct log_records after)
+{
+    return (struct log_records){.count = before.count + after.count,
+                                .end = after.count > 0 ? after.end : before.end};
+}
+
+static struct log_records records_around_roll(const struct shard_log *log, uint64_t start,
+                                              uint64_t end, uint64_t seal_end)
 {
     const struct epoch_pair *history = log->history;
     uint32_t count = log->history_count;
     if (log->roll_end <= start || log->roll_end > end) {
         return log_history_records(history, count, start, end, seal_end);
     }
-    struct log_records before =
-        log_history_records(history, count, start, log->roll_end - 1, seal_end);
-    struct log_records after = log_history_records(history, count, log->roll_end, end, seal_end);
-    return (struct log_records){.count = before.count + after.count,
-                                .end = after.count > 0 ? after.end : before.end};
+    return join_records(log_history_records(history, count, start, log->roll_end - 1, seal_end),
+                        log_history_records(history, count, log->roll_end, end, seal_end));
+}
+
+struct log_records log_records_between(const struct shard_log *log, uint64_t start, uint64_t end,
+                                       uint64_t seal_end)
+{
+    uint64_t gap_begin = max_u64(log->floor_gap_begin, start);
+    uint64_t gap_end = min_u64(log->floor_gap_end, end);
+    return gap_begin >= gap_end ? records_around_roll(log, start, end, seal_end)
+                                : join_records(records_around_roll(log, start, gap_begin, seal_end),
+                                               records_around_roll(log, gap_end, end, seal_end));
+}
+
+void shard_log_set_floor_gap(struct shard_log *log, uint64_t begin, uint64_t end)
+{
+    log->floor_gap_begin = begin;
+    log->floor_gap_end = end;
 }
 
 struct log_records shard_log_records(const struct shard_log *log, uint64_t end, uint64_t seal_end)

@@ -241,6 +241,9 @@ enum status shard_log_append(struct shard_log *log, const struct batch_header *h
     if (status == STATUS_OK && header->has_ordinals) {
         status = store_require_ordinals(log->store);
     }
+    if (status == STATUS_OK && header->control_type == BATCH_FLOOR) {
+        status = store_require_floors(log->store);
+    }
     struct append_plan plan;
     if (status == STATUS_OK) {
         status = plan_append(log, header, &plan);

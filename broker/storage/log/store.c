@@ -173,6 +173,7 @@ static enum status identify(struct store *store, struct error *error)
         return status;
     }
     store->has_ordinals = identity.format >= DIRECTORY_WITH_ORDINALS;
+    store->has_floors = identity.format >= DIRECTORY_WITH_FLOORS;
     uint64_t boot;
     status = disk_boot_read(store->disk, store->dir, &identity, &boot);
     if (status != STATUS_OK) {

@@ -158,6 +158,8 @@ bool api_called(struct api *api, struct session_call *call)
         api_resolve(api, call);
     } else if (call->method == RPC_LOCATE) {
         api_locate(api, call);
+    } else if (call->method == RPC_DELETE_RECORDS) {
+        api_delete_records(api, call);
     } else if (call->method == RPC_PRODUCER_MARK) {
         api_producer_mark(api, call);
     } else if (call->method == RPC_SHARD_STATUS) {

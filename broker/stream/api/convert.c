@@ -1,5 +1,6 @@
 /* Batches of a Kafka topic for all other readers, who know only format 1 and ordinary records.
  *
+ * A FLOOR, which libweir does not know, becomes a roll batch.
  * A batch loses its ordinals. One that Kafka's producer wrote becomes uncompressed batches with its
  * records from the reader's offset on. Their checksums are new, so `prev_crc` no longer forms a chain;
  * only replicas and archivists follow that, and they get the stored bytes. */
@@ -114,6 +115,20 @@ NODISCARD static enum status append_kafka(struct conversion *c, const struct bat
     return status == STATUS_OK ? flush(c, h) : status;
 }
 
+NODISCARD static enum status append_roll(struct conversion *c, const struct batch_header *floor)
+{
+    const struct epoch_start start = {.epoch = floor->epoch, .time_ms = floor->append_ms};
+    const struct batch_slot slot = {.shard = floor->shard,
+                                    .base_offset = floor->base_offset,
+                                    .append_ms = floor->append_ms,
+                                    .epoch = floor->epoch,
+                                    .generation = floor->generation};
+    uint8_t batch[BATCH_HEADER_BYTES + EPOCH_START_BYTES];
+    struct batch_header h;
+    batch_make_epoch_start(&start, &slot, batch, &h);
+    return append(c, h, bytes_of(batch + BATCH_HEADER_BYTES, EPOCH_START_BYTES));
+}
+
 NODISCARD static enum status convert_batch(struct conversion *c, const struct batch_header *h,
                                            struct bytes payload)
 {
@@ -133,7 +148,7 @@ NODISCARD static enum status convert_batch(struct conversion *c, const struct ba
     if ((h->flags & BATCH_CONTROL) == 0) {
         c->records_left -= min_u64(c->records_left, batch_end(h) - begin);
     }
-    return append(c, *h, payload);
+    return h->control_type == BATCH_FLOOR ? append_roll(c, h) : append(c, *h, payload);
 }
 
 enum status api_convert(struct api *api, struct shard *shard, const struct wish *wish,

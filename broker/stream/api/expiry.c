@@ -1,6 +1,7 @@
 #include "broker/stream/api/expiry.h"
 
 #include "broker/stream/shard/archive.h"
+#include "broker/stream/shard/floor.h"
 
 /* False: there are control batches only. */
 static bool first_records(const struct bytes *pieces, uint32_t piece_count,
@@ -46,4 +47,19 @@ void api_note_passed(struct shard *shard, uint64_t offset)
         (first > shard->log_start || offset < shard_log_dropped_end(shard->log))) {
         shard_note_refusal(shard, (struct shard_refusal){.offset = offset + 1});
     }
+}
+
+bool api_reject_deleted(struct api *api, struct session_call *call, struct shard *shard,
+                        uint64_t offset)
+{
+    enum status status = shard_check_floor(shard, offset);
+    if (status == STATUS_EXPIRED) {
+        api_note_passed(shard, offset);
+        session_reply_error(call, status, NULL, "the records below offset %llu were deleted",
+                            (unsigned long long)shard_deleted(shard).offset);
+    } else if (status != STATUS_OK) {
+        api_refuse(api, call, shard->id, status,
+                   "this replica does not know yet which records are deleted");
+    }
+    return status != STATUS_OK;
 }

@@ -1,4 +1,5 @@
-/* Readers get no record that has passed its retention, also while its segment is still there. */
+/* Readers get no record that has passed its retention or was deleted, also while its segment is still
+ * there. */
 #pragma once
 
 #include "broker/stream/api/internal.h"
@@ -13,3 +14,9 @@ bool api_reject_expired(struct session_call *call, struct shard *shard, const st
 
 /* Notes that a reader has asked for an offset before the shard's first, if a record was there. */
 void api_note_passed(struct shard *shard, uint64_t offset);
+
+/* Answers a READ or RESOLVE from `offset` with EXPIRED if the record there is deleted, or with BUSY if
+ * this replica cannot tell yet. With UINT64_MAX it only requires that the floor is known. False: the
+ * call is not answered. */
+bool api_reject_deleted(struct api *api, struct session_call *call, struct shard *shard,
+                        uint64_t offset);

@@ -6,6 +6,7 @@
 #include "broker/stream/api/fetch_read.h"
 #include "broker/stream/api/reply.h"
 #include "broker/stream/api/user_records.h"
+#include "broker/stream/shard/floor.h"
 
 enum {
     /* A Fetch that is due waits for a read from the disk until that has taken so long: briefly if it
@@ -116,6 +117,10 @@ static bool open_item(struct fetch_item *item, struct partition *out)
         return false;
     }
     item->bounds = partition_bounds(item->fetch->api, out);
+    if (item->ordinal < shard_deleted_ordinal(out->shard)) {
+        fail(item, STATUS_EXPIRED);
+        return false;
+    }
     return true;
 }
 

@@ -177,6 +177,7 @@ void api_read(struct api *api, struct session_call *call);
 void api_archive_tell(struct api *api, struct session_call *call);
 void api_resolve(struct api *api, struct session_call *call);
 void api_locate(struct api *api, struct session_call *call);
+void api_delete_records(struct api *api, struct session_call *call);
 void api_producer_mark(struct api *api, struct session_call *call);
 void api_shard_status(struct api *api, struct session_call *call);
 

@@ -6,6 +6,7 @@
 #include "base/minmax.h"
 #include "broker/stream/api/partition_read.h"
 #include "broker/stream/api/user_records.h"
+#include "broker/stream/shard/floor.h"
 #include "proto/schema/locate.pb-c.h"
 
 enum {
@@ -105,6 +106,7 @@ static bool may_have_it(const struct locating *l, const struct partition *p,
                         const struct batch_header *h, struct bytes payload)
 {
     if (h->ordinals == 0 || h->epoch < p->topic_epoch ||
+        h->ordinal_end <= shard_deleted_ordinal(p->shard) ||
         h->append_ms < shard_horizon_ms(p->shard)) {
         return false;
     }
@@ -124,7 +126,11 @@ NODISCARD static enum status scan(struct locating *l, const struct partition *p,
     AUTO(user_records_release)
     struct user_records records = user_records_open(coders, h, payload, p->range);
     struct user_record record;
+    const uint64_t first = shard_deleted_ordinal(p->shard);
     while (user_records_next(&records, &record)) {
+        if (record.ordinal < first) {
+            continue;
+        }
         if (is_wanted(l, &record)) {
             note_best(l, h, &record);
             return STATUS_OK;

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/minmax.h"
 #include "broker/stream/api/reply.h"
+#include "broker/stream/shard/floor.h"
 
 enum { PAUSE_MS = 20, FIRST_PAUSE_MS = 1000 };
 
@@ -197,6 +198,7 @@ static struct session_call *begin_call(struct partition_read *read)
 
 static void read_batches(struct partition_read *read, struct shard *shard)
 {
+    read->offset = max_u64(read->offset, shard_deleted(shard).offset);
     if (read->offset >= shard->commit) {
         end(read, STATUS_OK);
         return;
@@ -329,4 +331,11 @@ void partition_read_resume(struct partition_read *read)
 {
     CHECK(read->step == READ_BATCHES);
     advance(read);
+}
+
+void partition_read_wait(struct partition_read *read, uint64_t ms)
+{
+    CHECK(read->step == READ_BATCHES);
+    read->offset = read->deadline_ms = UINT64_MAX;
+    pause_for(read, ms);
 }

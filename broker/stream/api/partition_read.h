@@ -37,7 +37,7 @@ size_t stored_batches_size(const struct stored_batches *batches);
  * returns false or `on_end` is called; both may free it, and may come before the start returns.
  *
  * It begins at or before the first batch that meets all conditions. Batches from before the topic
- * may come, and so may those that have expired since. */
+ * may come, and so may those that have expired since. It skips the batches below the floor. */
 struct partition_read {
     struct api *api;
     uint64_t shard;
@@ -68,6 +68,8 @@ struct partition_read {
 void partition_read_start(struct partition_read *read);
 /* After `on_end` with OK: goes on with what has been committed since. */
 void partition_read_resume(struct partition_read *read);
+/* After `on_batches` has returned false: reads nothing more, and calls `on_end` after so long. */
+void partition_read_wait(struct partition_read *read, uint64_t ms);
 
 /* For api_close(). */
 void partition_reads_close(struct api *api);

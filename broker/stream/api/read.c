@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/minmax.h"
+#include "broker/stream/api/expiry.h"
 #include "broker/stream/api/reply.h"
 #include "lib/archive/local.h"
 #include "proto/net/pace.h"
@@ -538,7 +539,9 @@ static void read_request(struct api *api, struct session_call *call, struct shar
         reply_empty(api, call, shard, shard->commit, false);
         return;
     }
-    if (!wish.is_fetch && !may_read(api, call, shard, request)) {
+    if (!wish.is_fetch &&
+        (!may_read(api, call, shard, request) ||
+         (wish.offset < shard->commit && api_reject_deleted(api, call, shard, wish.offset)))) {
         return;
     }
     if (shard->role == REPLICA_HALTED) {

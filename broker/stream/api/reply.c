@@ -238,7 +238,9 @@ void api_reply_batches(struct api *api, struct session_call *call, struct shard 
         reply_fetch(api, call, shard, result);
         return;
     }
-    if (api_reject_expired(call, shard, result->pieces, result->piece_count)) {
+    /* Kafka's readers begin with a whole batch, and compare their ordinal with the floor. */
+    if (api_reject_deleted(api, call, shard, wish->is_stored ? UINT64_MAX : wish->offset) ||
+        api_reject_expired(call, shard, result->pieces, result->piece_count)) {
         return;
     }
     struct read_result plain = *result;

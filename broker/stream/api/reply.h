@@ -50,7 +50,7 @@ void api_count_read(struct api *api, struct shard *shard, const struct wish *wis
 void api_reply_read(const struct api *api, struct session_call *call, const struct shard *shard,
                     const struct read_result *result);
 
-/* Rejects what has expired, decrypts, converts, counts and replies; a fetch gets the batches as they are.
+/* Rejects what has expired or is deleted, decrypts, converts, counts and replies; a fetch gets the batches as they are.
  * Compressed batches but Kafka's stay so: readers decompress. */
 void api_reply_batches(struct api *api, struct session_call *call, struct shard *shard,
                        const struct wish *wish, const struct read_result *result);

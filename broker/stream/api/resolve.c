@@ -3,6 +3,7 @@
 
 #include "base/minmax.h"
 #include "broker/stream/api/expiry.h"
+#include "broker/stream/shard/floor.h"
 #include "lib/archive/local.h"
 
 /* The search for the first batch that was appended at a time or later. */
@@ -65,13 +66,15 @@ static void confirm_tip(struct api *api, struct session_call *call, const struct
 
 static void reply_kept(struct session_call *call, const struct shard *shard, uint64_t offset)
 {
+    uint64_t floor = shard_deleted(shard).offset;
     if (offset < shard->log_start && shard_retention(shard).local_s != 0) {
-        reply(call, offset); /* a read there finds out whether the archive has it */
+        reply(call, max_u64(offset, floor)); /* a read there finds out whether the archive has it */
         return;
     }
     Weir__Position position = WEIR__POSITION__INIT;
-    position.offset = max_u64(offset, shard->log_start);
-    position.gapless = offset < shard->log_start && offset >= shard_log_dropped_end(shard->log);
+    position.offset = max_u64(offset, max_u64(shard->log_start, floor));
+    position.gapless =
+        offset < shard->log_start && offset >= max_u64(shard_log_dropped_end(shard->log), floor);
     session_reply(call, (struct session_payload){.body = &position.base});
 }
 
@@ -108,6 +111,12 @@ static void reply_found(struct session_call *call, const struct shard *shard, ui
                         const Weir__ArchiveReadReply *found)
 {
     Weir__Position position = WEIR__POSITION__INIT;
+    uint64_t floor = shard_deleted(shard).offset;
+    if (offset < floor) {
+        position.offset = position.records_end = floor;
+        session_reply(call, (struct session_payload){.body = &position.base});
+        return;
+    }
     position.offset = offset;
     position.records_end = shard_log_dropped_end(shard->log);
     position.is_records_end_exact = shard_log_dropped_end_is_exact(shard->log);
@@ -176,7 +185,8 @@ static void on_search_confirmed(struct api *api, struct session_call *call, stru
 static void finish_search(const struct search *search, const struct shard *shard, uint64_t offset,
                           uint64_t end)
 {
-    if (search->searched_end < shard->log_start && shard_retention(shard).local_s != 0 &&
+    if (max_u64(search->searched_end, shard_deleted(shard).offset) < shard->log_start &&
+        shard_retention(shard).local_s != 0 &&
         archive_must_seek(shard->log_start, offset > shard->log_start)) {
         search_archive(search, shard);
     } else if (offset >= end && search->needs_tip) {
@@ -280,6 +290,10 @@ static void resolve(struct api *api, struct session_call *call, struct shard *sh
 {
     if (may_lie_below_log(shard, request) && shard_retention(shard).is_unknown) {
         api_refuse_unknown(api, call, shard);
+        return;
+    }
+    if (request->type != WEIR__POSITION_TYPE__POSITION_LATEST &&
+        api_reject_deleted(api, call, shard, UINT64_MAX)) {
         return;
     }
     struct search search = {

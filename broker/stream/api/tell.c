@@ -2,6 +2,7 @@
 #include "base/minmax.h"
 #include "broker/stream/api/internal.h"
 #include "broker/stream/shard/archive.h"
+#include "broker/stream/shard/floor.h"
 
 static struct shard_tell tell_of(const Weir__ArchiveTell *request)
 {
@@ -41,6 +42,8 @@ static void answer(struct api *api, struct session_call *call, struct shard *sha
     reply.seal_end = shard->sealed ? shard->seal_end : 0;
     reply.has_tip = result.has_tip;
     reply.floor = result.floor;
+    reply.deleted_end = shard_deleted_end(shard);
+    reply.deleted_ordinal = shard_deleted(shard).ordinal;
     uint64_t from = max_u64(tell->tip.end, shard->log_start);
     if (from < shard->commit) {
         reply.pending_bytes = shard_log_bytes_between(shard->log, from, shard->commit, NULL);

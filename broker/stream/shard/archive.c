@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/gaps.h"
+#include "broker/stream/shard/floor.h"
 #include "broker/stream/shard/internal.h"
 #include "broker/stream/shard/spill.h"
 #include "lib/archive/local.h"
@@ -60,13 +61,18 @@ void shard_follow_transfer(struct shard *shard, uint64_t arrived_ms)
     shard->last_ms = max_u64(shard->last_ms, archive_time_after_transfer(wall_ms, arrived_ms));
 }
 
-uint64_t shard_first(const struct shard *shard)
+static uint64_t first_stored(const struct shard *shard)
 {
     if (shard->log_start == 0 || shard_retention(shard).local_s == 0) {
         return shard->log_start;
     }
     const struct shard_archive *archive = archive_told(shard);
     return archive != NULL ? min_u64(archive->first, shard->log_start) : 0;
+}
+
+uint64_t shard_first(const struct shard *shard)
+{
+    return max_u64(first_stored(shard), shard_deleted(shard).offset);
 }
 
 uint64_t shard_archive_first_ordinal(const struct shard *shard)

@@ -44,8 +44,8 @@ void shard_follow_transfer(struct shard *shard, uint64_t arrived_ms);
 /* Tells the core where new replicas begin (A9), after the metadata or the segments have changed. */
 void shard_archive_refresh(struct shard *shard);
 
-/* The oldest offset that readers can have (A13). Of an archived stream 0 until a worker has told
- * it, because only the archive can say that a record is gone. */
+/* The oldest offset that readers can have (A13), at least the floor. Of an archived stream it is the floor until a
+ * worker has told more, because only the archive can say that a record is gone. */
 uint64_t shard_first(const struct shard *shard);
 /* No archived record that readers can have has a lower ordinal. 0 until a worker has told it. */
 uint64_t shard_archive_first_ordinal(const struct shard *shard);

@@ -8,7 +8,7 @@
 struct cursor {
     uint32_t epochs_left;
     size_t archived_left;
-    bool seal_left, roll_left, below_left;
+    bool seal_left, roll_left, below_left, floor_left;
 };
 
 static struct cursor cursor_of(const struct gap_source *log)
@@ -17,7 +17,8 @@ static struct cursor cursor_of(const struct gap_source *log)
                            .archived_left = log->archived_values,
                            .seal_left = log->seal_end > log->start,
                            .roll_left = log->roll_end > log->start,
-                           .below_left = log->control_below > 0};
+                           .below_left = log->control_below > 0,
+                           .floor_left = log->floor_end > log->floor_begin};
 }
 
 static bool next_archived_gap(const struct gap_source *log, struct cursor *at, uint64_t gap[2])
@@ -41,7 +42,7 @@ static bool next_archived_gap(const struct gap_source *log, struct cursor *at, u
 }
 
 /* The next control batch, newest first. False: there are no more. */
-static bool next_gap(const struct gap_source *log, struct cursor *at, uint64_t gap[2])
+static bool next_control(const struct gap_source *log, struct cursor *at, uint64_t gap[2])
 {
     uint32_t left = at->epochs_left;
     bool has_epoch = left > 0 && log->history[left - 1].start >= log->start;
@@ -68,6 +69,25 @@ static bool next_gap(const struct gap_source *log, struct cursor *at, uint64_t g
     gap[0] = begin;
     gap[1] = begin + (is_lineage ? BATCH_LINEAGE_OFFSETS : 1);
     return true;
+}
+
+/* The same, but with the FLOOR's gap in place of the control batches within it. */
+static bool next_gap(const struct gap_source *log, struct cursor *at, uint64_t gap[2])
+{
+    for (;;) {
+        const struct cursor before = *at;
+        bool has_control = next_control(log, at, gap);
+        if (at->floor_left && (!has_control || gap[1] <= log->floor_end)) {
+            *at = before;
+            at->floor_left = false;
+            gap[0] = log->floor_begin;
+            gap[1] = log->floor_end;
+            return true;
+        }
+        if (!has_control || gap[0] < log->floor_begin || gap[1] > log->floor_end) {
+            return has_control;
+        }
+    }
 }
 
 uint64_t gap_source_records(const struct gap_source *log, uint64_t from, uint64_t to)

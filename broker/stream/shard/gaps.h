@@ -7,9 +7,11 @@
 struct gap_source {
     const struct epoch_pair *history; /* oldest first */
     uint32_t history_count;
-    uint64_t start, end;    /* of the log */
-    uint64_t seal_end;      /* 0: the log has no SEAL */
-    uint64_t roll_end;      /* of its roll batch; 0: none */
+    uint64_t start, end; /* of the log */
+    uint64_t seal_end;   /* 0: the log has no SEAL */
+    uint64_t roll_end;   /* of its roll batch; 0: none */
+    uint64_t floor_begin,
+        floor_end;          /* the control batches that end with its newest FLOOR; 0: none */
     uint64_t control_below; /* so many offsets right below `start` hold no record */
     const uint64_t
         *archived; /* the archive's gaps, ascending and disjoint; those below `start` count */

@@ -8,6 +8,7 @@
  *     put.c             batches of producers
  *     ordinals.c        what the next batch continues, and places that are known
  *     lookup.c          searches by ordinal, create time and epoch
+ *     floor.c           which records were deleted
  *     readers.c         who waits for a commit
  *     receive.c         appends, answers, fences and grants
  *     resign.c          leaders that cannot go on
@@ -182,7 +183,24 @@ void ordinals_forget(struct shard *shard);
 NODISCARD enum status ordinals_before_epoch(struct shard *shard, struct batch_tally *out);
 struct shard_places *ordinals_places(struct shard *shard); /* NULL: out of memory */
 
+/* floor.c */
+/* The offsets that end with the newest FLOOR and hold no record; zeros: there is none. */
+struct floor_gap {
+    uint64_t begin, end;
+};
+struct floor_gap floor_gap_of(const struct shard *shard);
+/* The producer table may have another FLOOR than before. */
+void floor_changed(struct shard *shard);
+
 /* put.c */
+/* Where the next batch goes. Errors as of shard_put(), if it cannot append now. */
+NODISCARD enum status puts_next_slot(struct shard *shard, struct replica_slot *slot,
+                                     struct error *error);
+struct batch_slot puts_fill_slot(const struct shard *shard, const struct replica_slot *slot);
+/* Appends the batch for that slot. On OK `put` waits for its commit. */
+NODISCARD enum status puts_propose(struct shard *shard, const struct replica_slot *slot,
+                                   const struct bytes *parts, uint32_t part_count,
+                                   const struct batch_header *h, struct shard_put *put);
 void puts_committed(struct shard *shard, uint64_t end);
 /* Answers those below `end`; all voters have what lies below `copied`. */
 void puts_acknowledge(struct shard *shard, uint64_t end, uint64_t copied);

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/minmax.h"
 #include "broker/stream/shard/archive.h"
+#include "broker/stream/shard/floor.h"
 #include "broker/stream/shard/internal.h"
 #include "broker/stream/shard/ordinals.h"
 
@@ -105,6 +106,9 @@ static enum status search(struct shard_lookup *l, const struct batch_tally *comm
     case SHARD_LOOKUP_FIRST: {
         uint64_t horizon_ms = shard_horizon_ms(shard);
         l->offset = 0;
+        if (!shard_learn_floor(shard)) {
+            return STATUS_NOT_LEADER;
+        }
         return shard_log_may_begin_before(shard->log, horizon_ms)
                    ? seek(l, (struct log_seek){.time_ms = horizon_ms})
                    : STATUS_OK;
@@ -138,6 +142,10 @@ static void conclude(struct shard_lookup *l, uint64_t ordinal)
     }
     if (l->kind == SHARD_LOOKUP_FIRST) {
         places->first = (struct shard_place){l->offset, ordinal};
+        const struct batch_floor floor = shard_deleted(l->shard);
+        l->ordinal = max_u64(ordinal, floor.ordinal);
+        l->offset = max_u64(l->offset, floor.offset);
+        l->epoch = epoch_at(l->shard, l->offset);
     }
 }
 
@@ -250,11 +258,11 @@ bool shard_topic_first(const struct shard *shard, uint32_t topic_epoch, uint64_t
     uint64_t start = find_epoch(shard, topic_epoch, &before).start;
     if (start < shard->log_start &&
         (shard_first(shard) < shard->log_start || shard_retention(shard).is_unknown)) {
-        *out = shard_archive_first_ordinal(shard);
+        *out = max_u64(shard_archive_first_ordinal(shard), shard_deleted(shard).ordinal);
         return true;
     }
     const struct shard_places *places = shard->places;
-    *out = shard_first_ordinal(shard);
+    *out = max_u64(shard_first_ordinal(shard), shard_deleted(shard).ordinal);
     return places != NULL && places->first.offset != UINT64_MAX &&
            places->first.offset >= max_u64(start, shard->log_start);
 }

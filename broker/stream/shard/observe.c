@@ -96,6 +96,9 @@ static struct gap_source gap_source_of(const struct shard *shard)
                              .roll_end = shard_log_roll_end(shard->log),
                              .was_recovered = shard->generation > 0 || shard->log_generation > 0};
     log.history = replica_history(shard->replica, &log.history_count);
+    const struct floor_gap floor = floor_gap_of(shard);
+    log.floor_begin = max_u64(floor.begin, log.start);
+    log.floor_end = floor.end;
     /* In a quiet archived shard, readers that have all records stay there. */
     uint64_t dropped_end = archive_records_end(shard);
     if (dropped_end < log.start && shard_retention(shard).local_s != 0) {

@@ -19,7 +19,8 @@ enum shard_lookup_kind {
     /* `offset`: the first batch whose created_max_ms reaches `value`, at least the start; the commit
      * if there is none. If that maximum is of an earlier batch, the record lies further on. */
     SHARD_LOOKUP_CREATED,
-    /* `offset`, `ordinal`, `epoch`: of the first batch of the topic here that has not expired. */
+    /* `offset`, `ordinal`, `epoch`: of the first batch of the topic here that has not expired, or of the
+     * floor if that is higher. Its offset may lie within a batch. */
     SHARD_LOOKUP_FIRST,
     /* `epoch`: the greatest of the topic here that is at most `value`; `ordinal`: where it ends, or is
      * committed. If all are greater, `value` and the ordinal at the start. */

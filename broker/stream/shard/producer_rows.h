@@ -48,6 +48,7 @@ struct producer_table {
     uint64_t forgotten_id; /* the highest of Kafka's producers that have expired; 0: none has */
     struct log_time time;
     struct token_table tokens; /* of batches without a producer id */
+    struct producer_floor floor, floor_before;
 };
 
 static inline struct entry *producer_entry(const struct producer *p, uint32_t index)

@@ -6,7 +6,12 @@
  *
  *   u32 KAFKA_MARK, u64 forgotten_id, then as above, with a byte before each producer: 1 if Kafka's
  *
- * Their batches have a count of 32 bits, and an ordinal instead of a stamp. */
+ * Their batches have a count of 32 bits, and an ordinal instead of a stamp.
+ *
+ * Version 4 is written only if the log has a FLOOR. It is one of the above after:
+ *
+ *   u32 FLOOR_MARK; for the FLOOR before the newest, which may be zeros, and for the newest:
+ *   u64 end, u64 offset, u64 ordinal, u32 control_before */
 #include <stdlib.h>
 
 #include "base/array.h"
@@ -20,6 +25,9 @@ enum {
     KAFKA_ENTRY_ENCODED_BYTES = 8 + 8 + 4 + 2 + 4 + 8,
     KAFKA_MARK = 0x7f000003, /* more than any count, so older programs refuse it */
     KAFKA_HEAD_BYTES = 4 + 8,
+    FLOOR_MARK = 0x7f000004,
+    FLOOR_ENCODED_BYTES = 8 + 8 + 8 + 4,
+    FLOOR_HEAD_BYTES = 4 + 2 * FLOOR_ENCODED_BYTES,
 };
 static_assert(BATCH_RECORDS_MAX <= UINT16_MAX, "a native batch's count has 16 bits here");
 static_assert((int)STAMPS_ENCODED_MAX >= (int)PRODUCERS_MAX, "each has its newest stamp");
@@ -69,6 +77,25 @@ static bool knows_kafka(const struct producer_table *table)
         }
     }
     return table->forgotten_id != 0;
+}
+
+static uint8_t *encode_floor(struct producer_floor floor, uint8_t *at)
+{
+    put_u64(at, floor.end);
+    put_u64(at + 8, floor.at.offset);
+    put_u64(at + 16, floor.at.ordinal);
+    put_u32(at + 24, floor.at.control_before);
+    return at + FLOOR_ENCODED_BYTES;
+}
+
+static uint8_t *encode_floors(const struct producer_table *table, uint64_t end, uint8_t *at)
+{
+    const struct producer_floor newest = producer_table_floor(table, end);
+    if (newest.end == 0) {
+        return at;
+    }
+    put_u32(at, FLOOR_MARK);
+    return encode_floor(newest, encode_floor(producer_table_floor(table, newest.end - 1), at + 4));
 }
 
 static uint8_t *encode_producers(const struct producer_table *table, uint64_t end, uint8_t *at)
@@ -135,7 +162,7 @@ enum status producer_table_encode(const struct producer_table *table, uint64_t e
 enum status producer_table_encode_segment(const struct producer_table *table, uint64_t base,
                                           uint64_t end, struct buf *out)
 {
-    size_t size = KAFKA_HEAD_BYTES + 4, entries = 0;
+    size_t size = FLOOR_HEAD_BYTES + KAFKA_HEAD_BYTES + 4, entries = 0;
     LIST_FOR_EACH (node, &table->lru) {
         const struct producer *p = CONTAINER_OF(node, struct producer, lru);
         size += 1 + PRODUCER_ENCODED_BYTES + p->ring.count * entry_bytes(p);
@@ -148,7 +175,8 @@ enum status producer_table_encode_segment(const struct producer_table *table, ui
         return status;
     }
     size_t before = out->size;
-    uint8_t *start = out->data + out->size, *at = encode_producers(table, end, start);
+    uint8_t *start = out->data + out->size;
+    uint8_t *at = encode_producers(table, end, encode_floors(table, end, start));
     size_t tokens_at = out->size + (size_t)(at - start);
     uint32_t stamped = 0, tokens = 0;
     at = encode_stamps(table, end, each, &stamped, at + 4);
@@ -266,11 +294,27 @@ NODISCARD static enum status decode_tokens(struct producer_table *table, struct 
     return status;
 }
 
+static void decode_floor(struct producer_table *table, struct reader *reader)
+{
+    struct producer_floor floor = {.end = reader_u64(reader)};
+    floor.at.offset = reader_u64(reader);
+    floor.at.ordinal = reader_u64(reader);
+    floor.at.control_before = reader_u32(reader);
+    reader->failed |=
+        floor.end != 0 && max_u64(floor.at.offset, floor.at.control_before) >= floor.end;
+    producer_table_add_floor(table, floor);
+}
+
 enum status producer_table_decode(struct producer_table *table, struct bytes in)
 {
     producers_clear(table);
     struct reader reader = reader_of(in);
     uint32_t count = reader_u32(&reader);
+    if (count == FLOOR_MARK) {
+        decode_floor(table, &reader);
+        decode_floor(table, &reader);
+        count = reader_u32(&reader);
+    }
     bool has_kafka = count == KAFKA_MARK;
     if (has_kafka) {
         table->forgotten_id = reader_u64(&reader);
@@ -306,7 +350,9 @@ enum status producer_snapshot_shorten(struct buf *snapshot)
     }
     if (status == STATUS_OK && snapshot->size > PRODUCER_SNAPSHOT_SENT_MAX) {
         struct producer_table only_tokens = {.forgotten_id = table->forgotten_id,
-                                             .tokens = table->tokens};
+                                             .tokens = table->tokens,
+                                             .floor = table->floor,
+                                             .floor_before = table->floor_before};
         list_init(&only_tokens.lru);
         snapshot->size = 0;
         status = producer_table_encode(&only_tokens, UINT64_MAX, snapshot);

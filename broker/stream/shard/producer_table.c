@@ -46,6 +46,7 @@ void producers_clear(struct producer_table *table)
     table->slot_count = 0;
     table->count = 0;
     table->forgotten_id = 0;
+    table->floor = table->floor_before = (struct producer_floor){0};
     token_table_clear(&table->tokens);
 }
 
@@ -299,8 +300,27 @@ static void expire(struct producer_table *table)
     }
 }
 
+struct producer_floor producer_table_floor(const struct producer_table *table, uint64_t end)
+{
+    return table->floor.end <= end          ? table->floor
+           : table->floor_before.end <= end ? table->floor_before
+                                            : (struct producer_floor){0};
+}
+
+void producer_table_add_floor(struct producer_table *table, struct producer_floor floor)
+{
+    if (floor.end > table->floor.end) {
+        table->floor_before = table->floor;
+        table->floor = floor;
+    }
+}
+
 enum status producer_table_add(struct producer_table *table, const struct batch_header *h)
 {
+    if (h->control_type == BATCH_FLOOR) {
+        producer_table_add_floor(table, (struct producer_floor){batch_end(h), batch_floor_of(h)});
+        return STATUS_OK;
+    }
     if (h->producer_id == 0) {
         return token_table_add(&table->tokens, h);
     }
@@ -337,6 +357,10 @@ enum status producer_table_add(struct producer_table *table, const struct batch_
 void producer_table_truncate(struct producer_table *table, uint64_t end)
 {
     token_table_truncate(&table->tokens, end);
+    if (table->floor.end > end) {
+        table->floor = producer_table_floor(table, end);
+        table->floor_before = (struct producer_floor){0};
+    }
     LIST_FOR_EACH_SAFE (node, &table->lru) {
         struct producer *p = CONTAINER_OF(node, struct producer, lru);
         while (p->ring.count > 0 && newest(p)->base + newest(p)->count > end) {

@@ -13,6 +13,9 @@
  * may begin at any sequence if it may have been forgotten, that is, if one with the same or a higher
  * id was. Otherwise its first batch is missing, and this one must not overtake it.
  *
+ * The table also keeps the log's newest FLOOR (floor.h), so that the floor is rolled back, stored and
+ * copied with it. A leader has at most one uncommitted FLOOR, so the table remembers two.
+ *
  * Pure: no I/O, no clock. One home thread. */
 #pragma once
 
@@ -89,6 +92,15 @@ void producer_table_truncate(struct producer_table *table, uint64_t end);
 
 uint32_t producer_table_count(const struct producer_table *table);
 
+struct producer_floor {
+    uint64_t end; /* of the FLOOR batch; 0: there is none */
+    struct batch_floor at;
+};
+/* The newest FLOOR that ends at or below `end`. Only the last two are known. */
+struct producer_floor producer_table_floor(const struct producer_table *table, uint64_t end);
+/* Adds a FLOOR after the newest one. One with end 0 changes nothing. */
+void producer_table_add_floor(struct producer_table *table, struct producer_floor floor);
+
 /* The table as bytes, without the batches that end above `end` (UINT64_MAX: all of it), appended to
  * *out. With the batches above `end` added in order, it is the same table again, except that it
  * has only the newest TOKENS_ENCODED_MAX tokens. */
@@ -100,8 +112,8 @@ NODISCARD enum status producer_table_encode(const struct producer_table *table, 
 NODISCARD enum status producer_table_encode_segment(const struct producer_table *table,
                                                     uint64_t base, uint64_t end, struct buf *out);
 /* Makes of such a snapshot what producer_table_encode() gives, which every release can read
- * unless it has Kafka's producers. If
- * that exceeds PRODUCER_SNAPSHOT_SENT_MAX, only its tokens stay. */
+ * unless it has Kafka's producers or a floor. If
+ * that exceeds PRODUCER_SNAPSHOT_SENT_MAX, only its tokens and its floor stay. */
 NODISCARD enum status producer_snapshot_shorten(struct buf *snapshot);
 /* The highest offset whose shortened snapshot has all earlier tokens that are valid at the append
  * time `now_ms`. A replica that begins there learns the others from the log. UINT64_MAX: any. */

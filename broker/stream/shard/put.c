@@ -235,8 +235,7 @@ static void answer_duplicate(struct shard *shard, const struct batch_header *h,
     }
 }
 
-NODISCARD static enum status check_leader(struct shard *shard, struct replica_slot *slot,
-                                          struct error *error)
+enum status puts_next_slot(struct shard *shard, struct replica_slot *slot, struct error *error)
 {
     if (shard->set->out) {
         return error_set(error, STATUS_IO, "the disk of broker-%u has failed", shard->set->broker);
@@ -285,7 +284,21 @@ NODISCARD static enum status propose(struct shard *shard, const struct replica_s
     return shard_step(shard, &batches);
 }
 
-static struct batch_slot slot_of(const struct shard *shard, const struct replica_slot *slot)
+/* The put waits before the step: in a shard of one replica the step may already commit it. */
+enum status puts_propose(struct shard *shard, const struct replica_slot *slot,
+                         const struct bytes *parts, uint32_t part_count,
+                         const struct batch_header *h, struct shard_put *put)
+{
+    wait_for_answer(shard, put);
+    enum status status = propose(shard, slot, parts, part_count, h, put->third_ms);
+    if (status != STATUS_OK) {
+        list_remove(&put->node);
+        shard->put_count--;
+    }
+    return status;
+}
+
+struct batch_slot puts_fill_slot(const struct shard *shard, const struct replica_slot *slot)
 {
     return (struct batch_slot){.shard = shard->id,
                                .base_offset = slot->base_offset,
@@ -346,7 +359,7 @@ NODISCARD static enum status append(struct shard *shard, const struct replica_sl
     }
     uint8_t head[BATCH_HEADER_BYTES];
     memcpy(head, given, sizeof(head));
-    struct batch_slot fields = slot_of(shard, slot);
+    struct batch_slot fields = puts_fill_slot(shard, slot);
     fields.ordinals = put->ordinals;
     fields.created_ms = put->has_created_ms ? put->created_ms : fields.append_ms;
     struct batch_header h;
@@ -361,12 +374,8 @@ NODISCARD static enum status append(struct shard *shard, const struct replica_sl
     put->append_ms = h.append_ms;
     put->ordinal = batch_ordinal_begin(&h);
     put->duplicate = false;
-    /* Waits before the step: in a shard of one replica the step may already commit it. */
-    wait_for_answer(shard, put);
-    status = propose(shard, slot, parts, 2, &h, put->third_ms);
+    status = puts_propose(shard, slot, parts, 2, &h, put);
     if (status != STATUS_OK) {
-        list_remove(&put->node);
-        shard->put_count--;
         shard->salt.epoch = 0; /* its offset goes to another batch: never with the same key */
         return error_set(error, status, "%s", status_text(status));
     }
@@ -418,7 +427,7 @@ enum status shard_put(struct shard *shard, struct bytes batch, struct shard_put 
 {
     struct replica_slot slot;
     struct batch_header h;
-    enum status status = check_leader(shard, &slot, error);
+    enum status status = puts_next_slot(shard, &slot, error);
     status = status == STATUS_OK ? check_header(batch, &h, error) : status;
     status = status == STATUS_OK ? admit(shard, &h, put, error) : status;
     if (status != STATUS_OK) {
@@ -438,7 +447,7 @@ enum status shard_put_kafka(struct shard *shard, const struct batch_header *h, s
 {
     CHECK(h->codec == CODEC_KAFKA && h->payload_bytes == payload.size && shard_has_ordinals(shard));
     struct replica_slot slot;
-    enum status status = check_leader(shard, &slot, error);
+    enum status status = puts_next_slot(shard, &slot, error);
     status = status == STATUS_OK ? admit(shard, h, put, error) : status;
     if (status != STATUS_OK) {
         return status == STATUS_EXISTS ? STATUS_OK : status;
@@ -494,7 +503,7 @@ void shard_append_seal(struct shard *shard, uint32_t epoch)
         store_admit_control(set->store, sizeof(batch)) != STATUS_OK) {
         return;
     }
-    struct batch_slot fields = slot_of(shard, &slot);
+    struct batch_slot fields = puts_fill_slot(shard, &slot);
     struct batch_header h;
     batch_make_seal(&fields, batch, &h);
     const struct bytes part = bytes_of(batch, sizeof(batch));
@@ -528,7 +537,7 @@ NODISCARD static enum status propose_epoch_start(struct shard *shard, uint32_t e
         !set->hooks.random(set->hooks.context, start.salt, sizeof(start.salt))) {
         return STATUS_BUSY;
     }
-    struct batch_slot fields = slot_of(shard, &slot);
+    struct batch_slot fields = puts_fill_slot(shard, &slot);
     status = shard->open ? STATUS_OK : ordinals_before_epoch(shard, &fields.before);
     if (status != STATUS_OK) {
         return status;

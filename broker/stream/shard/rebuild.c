@@ -19,6 +19,9 @@ static void add(struct shard *shard, const struct batch_header *h)
     /* Without memory for it the table and the log would part ways, silently. */
     CHECK(producer_table_add(shard->producers, h) == STATUS_OK);
     shard->producers_upto = batch_end(h);
+    if (h->control_type == BATCH_FLOOR) {
+        floor_changed(shard);
+    }
     if (batch_is_recovery(h) && h->generation > shard->producers_generation) {
         shard->lineage_base = h->base_offset;
         shard->generation_before = shard->producers_generation;
@@ -67,6 +70,7 @@ void producers_cut(struct shard *shard, uint64_t end)
 {
     producer_table_truncate(shard->producers, end);
     spill_truncate(shard, end);
+    floor_changed(shard);
 }
 
 void producers_truncated(struct shard *shard, uint64_t end)
@@ -84,6 +88,7 @@ void producers_truncated(struct shard *shard, uint64_t end)
 void producers_begin_at(struct shard *shard, uint64_t start)
 {
     shard->producers_upto = start;
+    floor_changed(shard);
     shard->is_last_ms_known = shard->producers_built = true;
     /* A grant that waits is void: somebody leads a later epoch. Nor may it come in this step. */
     free(shard->waiting_grant);
@@ -137,7 +142,10 @@ static void give_up(struct shard *shard, enum status status)
           "shard %s: cannot rebuild the producer state at offset %llu: %s; producers must start a "
           "new epoch",
           SHARD_NAME(shard->id), (unsigned long long)shard->producers_upto, status_text(status));
+    const struct producer_floor floor = producer_table_floor(shard->producers, shard->end);
     producers_cut(shard, 0);
+    producer_table_add_floor(shard->producers, floor);
+    floor_changed(shard);
     shard->is_last_ms_known = shard->producers_built = true;
     guess_last_ms(shard);
     shard->producers_upto = shard->end;
@@ -248,6 +256,7 @@ NODISCARD static enum status load_snapshot(struct shard *shard)
     if (status == STATUS_OK && base <= shard->end && base >= shard->log_start) {
         status = producer_table_decode(shard->producers, buf_bytes(&table));
         shard->producers_upto = status == STATUS_OK ? base : shard->producers_upto;
+        floor_changed(shard);
         producer_table_add_older(shard->producers, shard->last_ms, read_older_snapshot,
                                  &(struct snapshot_cursor){shard->log, base});
     }
@@ -293,6 +302,7 @@ static bool last_batch_in_tail(struct shard *shard)
     if (batch_header_decode(batch.bytes, &h) == STATUS_OK) {
         shard_note_time(shard, &h);
         note_generation(shard, &h);
+        ordinals_note_last(shard, &h);
     }
     return true;
 }

@@ -97,6 +97,10 @@ NODISCARD static enum status admit_batches(struct shard *shard, uint32_t at, uin
     const struct scratch *s = &set->scratch;
     enum status status =
         s->headers[at + *count - 1].has_ordinals ? store_require_ordinals(set->store) : STATUS_OK;
+    for (uint32_t i = at; status == STATUS_OK && i < at + *count; i++) {
+        status =
+            s->headers[i].control_type == BATCH_FLOOR ? store_require_floors(set->store) : status;
+    }
     if (status == STATUS_OK) {
         status = shard_log_admit(shard->log, journal_bytes(s, at, *count));
     }

@@ -7,6 +7,7 @@
 #include "base/formats.h"
 #include "base/minmax.h"
 #include "controller/state/command/queues.h"
+#include "lib/archive/row.h"
 #include "proto/schema/command.pb-c.h"
 #include "proto/schema/command_version.h"
 
@@ -207,6 +208,10 @@ static uint32_t version_of(const ProtobufCMessage *message, const ProtobufCField
 /* An older controller would store a row of a newer kind, and then fail to load its rights. */
 static uint32_t version_of_kind(const ProtobufCMessage *message)
 {
+    if (message->descriptor == &weir__archive_change__descriptor &&
+        ((const Weir__ArchiveChange *)message)->kind == ARCHIVE_TRIM) {
+        return COMMAND_VERSION_8;
+    }
     if (message->descriptor != &weir__rights_row__descriptor) {
         return OLDEST_COMMAND;
     }

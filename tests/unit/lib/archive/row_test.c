@@ -94,3 +94,20 @@ TEST(the_tip_jumps_only_over_a_loss_that_was_accepted)
     assert_true(row.tip.end == 1500 && row.tip.epoch == 3 && row.tip.crc == 77);
     assert_true(row.range_count == 1 && row.ranges[0].begin == 1000 && row.ranges[0].end == 1500);
 }
+
+TEST(a_deletion_raises_first_without_a_clock_and_never_lowers_it)
+{
+    struct archive_row row = row_of_1000_offsets();
+    row.tip.ordinal_end = 900;
+    struct archive_change trim = {
+        .kind = ARCHIVE_TRIM, .line = 1, .lease = 6, .first = {.offset = 500, .ordinal = 450}};
+    const struct archive_context context = {.line = 1, .retention_ms = UINT64_MAX};
+    struct error error;
+    assert_false(archive_change_needs_clock(&row, &trim));
+    assert_int_equal(archive_row_apply(&row, &trim, &context, &error), STATUS_OK);
+    trim.first.offset = 499;
+    assert_int_equal(archive_row_apply(&row, &trim, &context, &error), STATUS_INVALID);
+    trim.first.offset = 1001;
+    assert_int_equal(archive_row_apply(&row, &trim, &context, &error), STATUS_INVALID);
+    assert_true(row.first.offset == 500 && row.first.ordinal == 450);
+}

@@ -351,6 +351,29 @@ TEST(a_head_keeps_one_batch_of_each_recent_producer)
     buf_release(&head.producers);
 }
 
+TEST(a_head_keeps_the_newest_floor_for_ever)
+{
+    const struct batch_slot slot = {.base_offset = 9,
+                                    .before = {.has_ordinals = true, .ordinal_end = 8}};
+    struct archive_head head = {0};
+    uint8_t batch[BATCH_HEADER_BYTES + FLOOR_BYTES];
+    struct batch_header h;
+    note_producer(&head, 1, 1);
+    for (uint64_t ordinal = 3; ordinal <= 5; ordinal++) {
+        batch_make_floor(&(struct batch_floor){.offset = ordinal, .ordinal = ordinal}, &slot, batch,
+                         &h);
+        assert_int_equal(archive_head_note(&head, &h, batch), STATUS_OK);
+    }
+    expect_producers(&head, 2, 0);
+    for (uint64_t number = 2; number <= ARCHIVE_PRODUCERS_MAX + 1; number++) {
+        note_producer(&head, number, UINT32_MAX);
+    }
+    expect_producers(&head, ARCHIVE_PRODUCERS_MAX, 0);
+    assert_int_equal(batch_header_decode(buf_bytes(&head.producers), &h), STATUS_OK);
+    assert_int_equal(batch_floor_of(&h).ordinal, 5);
+    buf_release(&head.producers);
+}
+
 static enum status get_pack(void *context, const char *name, uint64_t from, uint64_t size,
                             struct buf *out, struct error *error)
 {
