@@ -95,7 +95,9 @@ MUTANTS = {
     "LINEAGE_SKIPS_ONCE": Mutant(
         "proto/wire/batch.c", "(generation - before->generation) *", "(generation > before->generation) *", unit("broker/stream/shard/ordinals")),
     "DIRECTORY_NOT_RAISED": Mutant(
-        "broker/storage/log/identity.c", "store_raise_format(store, DIRECTORY_WITH_ORDINALS)", "STATUS_OK", unit("broker/stream/shard/ordinals")),
+        "broker/storage/log/identity.c", "= store_raise_format(store, format)", "= format > 0 ? STATUS_OK : STATUS_IO", unit("broker/stream/shard/ordinals")),
+    "TWO_FLOORS_UNCOMMITTED": Mutant(
+        "broker/stream/shard/floor.c", "if (newest.end > shard->commit)", "if (false)", unit("broker/stream/shard/floor")),
     "PARENT_NOT_ASKED": Mutant(
         "broker/queue/router/send.c", "is_fifo ? 0 :", "is_fifo ? row->n_layouts - 1 :", unit("broker/queue/router/send")),
     "WAIT_OUTLIVES_EPOCH": Mutant(

@@ -2,7 +2,7 @@
 # the same program with every rule that can be taken out (base/mutant.h): --mutant N takes rule N out.
 set(SIM_SOURCES main.c minimise.c world.c faults.c nemesis.c network.c disk.c log.c broker.c effects.c put.c third.c life.c controller.c
     controllers.c controllers_disk.c controllers_log.c metadata.c
-    moves.c client.c reader.c holes.c version.c tip.c dedup.c ordinals.c reshard.c checks.c ending.c)
+    moves.c client.c reader.c holes.c version.c tip.c dedup.c ordinals.c floors.c reshard.c checks.c ending.c)
 
 # The world and the cores in it, without a workload (workload.h).
 foreach(world IN ITEMS sim_world sim_world_mutants)

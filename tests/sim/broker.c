@@ -211,6 +211,7 @@ void broker_on_message(struct world *w, struct broker *b, const struct message *
         in.answer = m->as.answer;
         break;
     case MESSAGE_FENCE:
+        floors_propose(w, b, m->shard);
         ordinals_trim_all(w, b, m->shard);
         in.type = REPLICA_FENCE;
         in.epoch = m->as.fence.epoch;

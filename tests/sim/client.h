@@ -71,6 +71,8 @@ enum status dedup_check(struct world *w, struct broker *b, uint32_t shard, const
 void dedup_on_write(struct replica_shell *r, const struct batch *batch);
 void dedup_truncate(struct replica_shell *r, uint64_t end);
 void dedup_release(struct replica_shell *r);
+/* Builds it if the replica has none. */
+struct producer_table *dedup_table(struct world *w, struct broker *b, uint32_t shard);
 
 /* reshard.c: splits and merges, as the controllers' rows order them */
 void reshard_init(struct world *w);

@@ -14,6 +14,11 @@ static struct batch_header header_of(const struct batch *b)
                              .producer_seq = b->seq,
                              .producer_epoch = b->producer_epoch};
     put_u64(h.dedup_token, b->token);
+    if (b->floor.ordinal != 0) {
+        const struct batch_slot slot = {.base_offset = b->core.base, .before = b->tally};
+        uint8_t bytes[BATCH_HEADER_BYTES + FLOOR_BYTES];
+        batch_make_floor(&b->floor, &slot, bytes, &h);
+    }
     return h;
 }
 
@@ -76,6 +81,14 @@ static void build(struct world *w, struct broker *b, uint32_t shard)
     }
 }
 
+struct producer_table *dedup_table(struct world *w, struct broker *b, uint32_t shard)
+{
+    if (b->replica[shard].producers == NULL) {
+        build(w, b, shard);
+    }
+    return b->replica[shard].producers;
+}
+
 enum status dedup_check(struct world *w, struct broker *b, uint32_t shard, const struct message *m,
                         uint64_t *out_original)
 {
@@ -88,9 +101,6 @@ enum status dedup_check(struct world *w, struct broker *b, uint32_t shard, const
     if (batch.producer == 0 && batch.token == 0) {
         return STATUS_OK;
     }
-    if (r->producers == NULL) {
-        build(w, b, shard);
-    }
     struct batch_header h = header_of(&batch);
-    return producer_table_check(r->producers, &h, r->commit, out_original);
+    return producer_table_check(dedup_table(w, b, shard), &h, r->commit, out_original);
 }

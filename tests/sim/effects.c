@@ -44,6 +44,7 @@ static void note_truncation(struct world *w, const struct broker *b, uint32_t sh
         own = own || (endpoint_of(led->leader) == b->id && led->leader.disk_gen == b->disk_gen);
         several = several || batch->core.epoch != epoch;
         SEEN_IF(w, SEAL_TRUNCATED, (batch->core.flags & REPLICA_BATCH_SEAL) != 0);
+        SEEN_IF(w, FLOOR_TRUNCATED, batch->floor.ordinal != 0);
         SEEN_IF(w, TRUNCATED_OPERATION, batch->producer != 0 || batch->token != 0);
     }
     struct replica_view view;
@@ -74,6 +75,7 @@ static void carry_truncate(struct world *w, struct broker *b, uint32_t shard,
     note_truncation(w, b, shard, e->end);
     log_truncate(&r->live, e->end);
     dedup_truncate(r, e->end);
+    floors_check(w, b, shard);
     if (e->seq != 0) { /* 0: a mutant that does not tell the disk */
         journal_op(w, b, shard, OP_TRUNCATE, e);
     }
@@ -98,6 +100,7 @@ static void carry_commit(struct world *w, struct broker *b, uint32_t shard, uint
     check_commit(w, b, shard, end);
     r->commit = end;
     third_committed(w, r, end);
+    floors_check(w, b, shard);
 }
 
 void broker_tell(struct world *w, struct broker *b, uint32_t shard, enum message_type type,

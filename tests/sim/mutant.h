@@ -28,4 +28,5 @@ enum sim_mutant {
     MUTANT_REGISTERED_UNCOMMITTED = 78,    /* damage.md */
     MUTANT_GROUP_FORGETS = 79,             /* R14 */
     MUTANT_ORDINALS_ONLY_BY_GRANT = 161,   /* ordinals */
+    MUTANT_TWO_FLOORS_UNCOMMITTED = 212,   /* kafka.md */
 };

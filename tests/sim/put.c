@@ -101,4 +101,7 @@ void broker_put(struct world *w, struct broker *b, const struct message *m)
     note_put(w, m, slot.epoch);
     status = broker_propose(w, b, m->shard, &batch, m->as.put.count, 0, &slot);
     CHECK(status == STATUS_OK);
+    if (put.attempt % 8 == 0) {
+        floors_propose(w, b, m->shard);
+    }
 }

@@ -25,6 +25,7 @@
  *     tip.c        … and asks leaders what is newest
  *     dedup.c      the real tables of producers and tokens, on the simulated logs
  *     ordinals.c   shards become partitions of a topic, and count their records (I19)
+ *     floors.c     leaders of a topic delete its oldest records (I20)
  *     reshard.c    shards are closed, and their children opened
  *     checks.c     the invariants I1 … I14 of docs/internals/replication.md (I15: tests/sim/lease)
  *     ending.c     heals everything and waits for I16 */
@@ -72,6 +73,7 @@ struct batch {
     uint32_t seq;
     uint16_t producer_epoch;
     struct batch_tally tally;
+    struct batch_floor floor; /* of a FLOOR; else zeros */
     /* Of this copy: what of it cannot be read; whether somebody has met that, which is kept over
      * restarts; whether the core was told. What it was stays here, for the checks. */
     uint8_t rot;
