@@ -64,6 +64,10 @@ void floor_changed(struct shard *shard)
 NODISCARD static enum status admit_floor(struct shard *shard, uint64_t ordinal, struct error *error)
 {
     const struct producer_floor newest = producer_table_floor(shard->producers, UINT64_MAX);
+    const char *refusal = shard_site_refusal(shard);
+    if (refusal != NULL) {
+        return error_set(error, STATUS_BUSY, "%s", refusal);
+    }
     if (!shard->producers_built) {
         rebuild_queue(shard, true);
         return error_set(error, STATUS_BUSY, "the shard is still reading its log; retry");

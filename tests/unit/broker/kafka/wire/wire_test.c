@@ -215,7 +215,7 @@ TEST(unknown_tags_are_skipped_and_unknown_versions_named)
     assert_int_equal(decode(FRAME(METADATA_9 "\1\5\x7fxy"), &taken, &error), STATUS_INVALID);
     assert_int_equal(decode(FRAME("\0\1\0\3\0\0\0\7"), &taken, &error), STATUS_UNSUPPORTED);
     assert_string_equal(error.text, "version 3 of Fetch is not supported, only 4 to 12");
-    assert_int_equal(decode(FRAME("\0\x15\0\0\0\0\0\7"), &taken, &error), STATUS_UNSUPPORTED);
+    assert_int_equal(decode(FRAME("\0\x18\0\0\0\0\0\7"), &taken, &error), STATUS_UNSUPPORTED);
 }
 
 /* ---- responses ---- */
