@@ -10,7 +10,7 @@ import urllib.request
 
 import confluent_kafka
 import pytest
-from archive_restore import Delivery, digests, fetch_state, lose, numbers_in, restore, restore_beside, wait_safe
+from archive_restore import Delivery, digests, fetch_state, lose, restore, restore_beside, wait_safe
 from archived import PREFIX, archived
 from botocore.exceptions import BotoCoreError, ClientError
 from harness.clients import Administrator
@@ -210,7 +210,7 @@ def test_a_replaced_site_stops_and_counts_what_only_it_has(archive, other, subsc
 
     command = shlex.split(section("docs/operating/restore.md", "When the old site returns")[0].text)
     lost = old.wait("all is counted", lambda: old.cluster.json(*command)["lost"], through=["could not be counted"])
-    assert {row["kind"]: row["count"] for row in lost} == {"stream": 7, "queue": 3, "topics": 1}
+    assert {row["kind"]: row["count"] for row in lost} == {"stream": 7, "queue": 3, "topics": 2}  # with the confirmation
     read = {row["kind"]: old.cluster.run(*shlex.split(row["command"])).stdout for row in lost}
     assert read["stream"].splitlines() == [records.line(n) for n in range(10, 17)]
     assert sorted(read["queue"].split()) == ["a", "b", "c"] and "undelivered" in read["topics"]
@@ -239,8 +239,12 @@ def test_a_site_that_returns_right_after_the_adoption_stops(archive, other):
 
 
 def test_a_site_without_the_store_goes_on_until_it_sees_the_claim(archive, other):
-    archive.create("orders")
+    ctl(archive, "archive set --all --allow-clear")
+    archive.cluster.create("orders", 1)
+    archive.cluster.run("weir", "queue", "create", "jobs")
     put(archive, "orders", "saved\n")
+    archive.cluster.run("weir", "queue", "send", "jobs", stdin="saved\n" * 4)
+    assert "unprotected  nothing" in ctl(archive, "site status").stdout
     wait_safe(archive)
     cut_power(archive)
     fetch_state(archive)
@@ -250,11 +254,14 @@ def test_a_site_without_the_store_goes_on_until_it_sees_the_claim(archive, other
     wait_role(archive, "starting")
     assert not is_serving(archive)
     put(archive, "orders", "alone\n" * 5)  # after 30 s
+    archive.cluster.run("weir", "queue", "send", "jobs", stdin="alone\n" * 3)
     wait_role(new, "primary")
     new.wait("the claim is stored", lambda: len(claims(new)) == 2)
     archive.cluster.local("start", "archivist-1")
     wait_role(archive, "replaced")
     archive.wait("they are counted", lambda: archive.cluster.json("weirctl", "site", "lost")["records"] == 5, through=["could not be counted"])
+    assert ctl(archive, "site lost --queue jobs").stdout.split() == ["alone"] * 3
+    assert "restored_empty" not in new.findings()
 
     wait_safe(new)  # its own claim does not stop the next restore
     line = new.status()["line"]
@@ -315,4 +322,4 @@ def test_only_max_behind_lets_an_outage_of_the_store_stop_writes(archive, tmp_pa
     assert archive.status()["max_behind_ms"] == 8000
     records.put(5)
     archive.wait("the delivery goes on", lambda: sorted(delivery.lines()) == list(range(10)))
-    archive.wait("SQL goes on", lambda: numbers_in(archive.cluster.run("weir", "get", "sink").stdout) == list(range(10)), 120)
+    archive.wait("SQL goes on", lambda: archive.cluster.run("weir", "get", "sink").stdout.split() == [f'{{"n":{n}}}' for n in range(10)], 120)

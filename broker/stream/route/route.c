@@ -8,6 +8,7 @@
 #include "broker/stream/route/hop.h"
 #include "proto/net/flat.h"
 #include "proto/schema/data.pb-c.h"
+#include "proto/schema/site_rules.h"
 
 enum { RETRY_MS_MIN = 5, RETRY_MS_MAX = 200 };
 enum { SMALL_PUT_BYTES = 4096 }; /* smaller ones do not wait behind bulk traffic */
@@ -228,7 +229,11 @@ static void retry_or_fail(struct routed_call *call, enum status status, const ch
     }
     call->leader = leader;
     bool elsewhere = call->any_replica && status == STATUS_CORRUPT;
-    if ((!may_retry(status) && !elsewhere) || call->is_last || call->router->closing ||
+    /* Only the fence after a restart is worth waiting for. */
+    Weir__Site__Fence fence = site_fence(route_settings(call->router->options.route));
+    bool is_fenced =
+        status == STATUS_BUSY && fence != SITE_FENCE(OPEN) && fence != SITE_FENCE(STARTING);
+    if ((!may_retry(status) && !elsewhere) || is_fenced || call->is_last || call->router->closing ||
         now_ms + wait_ms >= call->deadline_ms) {
         fail(call, status, text);
     } else if (attempt_is_vain(&attempt)) {
