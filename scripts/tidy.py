@@ -58,9 +58,9 @@ LAYERS = {
     "broker/storage/journal": "proto/wire broker/storage/disk broker/replica",
     "broker/storage/log": "proto/wire broker/storage/disk broker/storage/journal broker/replica",
     "broker/storage/disks": "lib/identity proto/schema broker/storage/disk broker/storage/log",
-    "broker/stream/shard": "proto/wire lib/archive proto/codec broker/storage/crypt broker/storage/log broker/replica",
+    "broker/stream/shard": "proto/route proto/wire lib/archive proto/codec broker/storage/crypt broker/storage/log broker/replica",
     "broker/stream/api": "lib/archive lib/kafka_batch lib/iam/rights proto/wire proto/codec proto/net proto/schema broker/storage/crypt broker/stream/history "
-                         "proto/route broker/stream/quota broker/stream/shard",
+                         "proto/route broker/stream/quota broker/stream/route broker/stream/shard",
     "broker/stream/route": "broker/stream/shard proto/net proto/route proto/schema",
     "broker/stream/history": "lib/usage proto/schema",
     "broker/stream/quota": "lib/team proto/schema",
@@ -103,13 +103,13 @@ LAYERS = {
     "controller/state": "lib/access controller/state/db controller/core/election controller/core/moves controller/core proto/schema",
     "controller/state/command": "lib/team lib/identity lib/flow lib/iam lib/access lib/archive lib/delivery/spec lib/dynamodb proto/wire proto/schema "
                                 "controller/state/db controller/core/coordinator controller/core/lease controller/core/moves controller/core "
-                                "controller/state lib/kafka_topic",
+                                "controller/state lib/kafka_topic proto/route",
     "controller/state/watch": "proto/schema controller/state/db controller/core/moves",
     "controller/context": "lib/access lib/delivery/spec proto/net proto/schema controller/state/command controller/raft lib/iam lib/iam/rights proto/route "
                           "controller/state controller/state/db controller/core controller/core/scaling controller/state/watch",
     "controller/active": "lib/identity lib/risk lib/access lib/delivery/spec lib/archive lib/iam lib/iam/rights lib/dynamodb proto/wire proto/net proto/schema "
                          "controller/core/balance controller/core/coordinator controller/state/command "
-                         "controller/state/db lib/usage lib/analytics lib/team lib/oidc lib/kafka_topic "
+                         "controller/state/db lib/usage lib/analytics lib/team lib/oidc lib/kafka_topic proto/route "
                          "controller/context controller/core/election controller/core controller/core/lag controller/core/lease "
                          "controller/core/moves controller/state controller/core/scaling controller/state/secret lib/delivery/spec lib/flow",
     "controller/gateway/iam": "lib/oidc lib/access lib/aws lib/iam lib/iam/rights proto/schema",

@@ -33,10 +33,11 @@ struct kafka_options {
     const struct keys *keys;
     struct kafka_listener listeners[KAFKA_LISTENERS_MAX];
     uint32_t listener_count;
-    const struct doors *doors; /* all that have listeners */
-    uint64_t idle_ms;          /* after which a connection without requests is closed */
-    bool is_dev;               /* a cluster of `weir dev` */
-    bool creates_topics;       /* when Metadata asks for one that does not exist */
+    const struct doors *doors;   /* all that have listeners */
+    uint64_t idle_ms;            /* after which a connection without requests is closed */
+    bool is_dev;                 /* a cluster of `weir dev` */
+    bool creates_topics;         /* when Metadata asks for one that does not exist */
+    uint32_t default_partitions; /* of those, and where CreateTopics names no number */
 };
 
 /* Copies the options and opens the parts. NO_MEMORY. */

@@ -144,6 +144,8 @@ static const struct config_key keys[] = {
         "own address"),
     KEY("kafka-auto-create", CONFIG_BOOL, kafka_auto_create, "false",
         "create a topic when a Kafka client asks for one that does not exist"),
+    KEY("kafka-default-partitions", CONFIG_U32, kafka_default_partitions, "1",
+        "partitions of a topic that is created automatically, or without a number of them"),
     KEY("kafka-idle-timeout", CONFIG_DURATION, kafka_idle_ms, "10m",
         "how long a Kafka client's connection stays open without requests, at least 1s"),
     KEY("sqs-url-base", CONFIG_STRING, sqs_url_base, "",
@@ -259,6 +261,10 @@ NODISCARD static enum status check_retentions(const struct server_config *c, str
     }
     if (c->kafka_idle_ms < 1000) {
         return error_set(error, STATUS_INVALID, "kafka-idle-timeout: less than a second");
+    }
+    if (c->kafka_default_partitions < 1 || c->kafka_default_partitions > SHARDS_PER_STREAM_MAX) {
+        return error_set(error, STATUS_INVALID, "kafka-default-partitions: a topic has 1 to %d",
+                         SHARDS_PER_STREAM_MAX);
     }
     return STATUS_OK;
 }

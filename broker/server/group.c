@@ -360,6 +360,7 @@ static bool open_parts(struct group *g)
         .loop = l->net,
         .shards = g->shards,
         .route = l->view.route,
+        .router = &g->loop->router,
         .meter = l->meter,
         .broker = config->id,
         .confirm = group_confirm,

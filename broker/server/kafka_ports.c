@@ -40,6 +40,7 @@ enum status kafka_ports_open(struct server_loop *l, struct error *error)
         .idle_ms = s->config->kafka_idle_ms,
         .is_dev = is_dev_cluster(net_tls_identity(s->tls)->cluster),
         .creates_topics = s->config->kafka_auto_create,
+        .default_partitions = s->config->kafka_default_partitions,
     };
     for (uint32_t i = 0; i < addresses->count; i++) {
         const struct kafka_address *at = &addresses->of[i];

@@ -44,6 +44,7 @@ struct server_config {
     uint16_t kafka_listen_port, kafka_cleartext_port;
     uint64_t kafka_idle_ms;
     bool kafka_auto_create;
+    uint32_t kafka_default_partitions;
     bool neighbours; /* AWS's other services */
     uint32_t client_metrics;
     uint64_t limit_write_bytes, limit_read_bytes, limit_subscription_bytes;

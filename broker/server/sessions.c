@@ -33,6 +33,8 @@ static const struct method {
     {RPC_RESOLVE, SCOPE_GROUP, &weir__resolve__descriptor},
     {RPC_LOCATE, SCOPE_GROUP, &weir__locate__descriptor},
     {RPC_DELETE_RECORDS, SCOPE_GROUP, &weir__delete_records__descriptor},
+    {RPC_READ_LINK, SCOPE_GROUP, &weir__read_link__descriptor},
+    {RPC_CHECK_PRODUCER, SCOPE_GROUP, &weir__check_producer__descriptor},
     {RPC_PRODUCER_MARK, SCOPE_GROUP, &weir__producer_mark__descriptor},
     {RPC_HOT_KEYS, SCOPE_GROUP, &weir__get_hot_keys__descriptor},
     {RPC_ARCHIVE_FETCH, SCOPE_GROUP, &weir__read__descriptor},

@@ -41,6 +41,9 @@ struct locate_calls {
     struct admin_locating *asks;
     size_t count;
     Weir__Locate bodies[LOCATES_AT_ONCE];
+    uint64_t
+        *created_s; /* of each shard of a topic that was split: a record may lie in a closed one */
+    uint32_t shard_count;
 };
 
 static enum status prepare_locates(struct broker_calls *all, const struct cluster *cluster,
@@ -49,6 +52,15 @@ static enum status prepare_locates(struct broker_calls *all, const struct cluste
     (void)cluster;
     struct locate_calls *l = CONTAINER_OF(all, struct locate_calls, calls);
     enum status status = broker_calls_make(all, l->count);
+    if (stream->attributes->kafka != NULL && stream->attributes->kafka->n_closed > 0) {
+        l->created_s = arena_take(all->arena, stream->shard_count * sizeof(*l->created_s));
+        if (l->created_s == NULL) {
+            return error_set(error, STATUS_NO_MEMORY, "out of memory");
+        }
+        for (l->shard_count = 0; l->shard_count < stream->shard_count; l->shard_count++) {
+            l->created_s[l->shard_count] = stream->shards[l->shard_count].created_s;
+        }
+    }
     for (size_t i = 0; status == STATUS_OK && i < l->count; i++) {
         struct admin_locating *ask = &l->asks[i];
         if (ask->shard >= stream->shard_count) {
@@ -102,6 +114,10 @@ enum weir_status admin_locate(struct weir_client *client, const char *stream,
             ask->is_answered = true;
             ask->is_found = at->found;
             ask->ordinal = at->ordinal;
+            if (at->shard != 0 && (uint32_t)at->shard < l.shard_count) {
+                ask->position.shard = (uint32_t)at->shard;
+                ask->position.shard_created_s = l.created_s[ask->position.shard];
+            }
             ask->position.generation = at->generation;
             ask->position.offset = at->offset;
             ask->position.arrival_ms = at->arrival_ms;

@@ -6,4 +6,4 @@ weir_library(controller_active
             copies.c damage.c surveys.c escrow_page.c escrow_feed.c escrow_return.c reseal.c
             flows.c flows_counts.c flows_losses.c flows_definitions.c flows_keys.c flows_queues.c flows_readers.c flows_topics.c space.c teams.c topic_space.c store_credentials.c
     LINK lib_kafka_topic oidc_fetch identity lib_team risk flow delivery_spec archive delivery_spec controller_context controller_core_balance controller_core_election controller_core controller_core_coordinator controller_core_lag controller_core_lease controller_core_moves
-         controller_state controller_core_scaling controller_state_secret iam_rights usage dynamodb proto_wire proto_net proto_schema base)
+         controller_state controller_core_scaling controller_state_secret iam_rights usage dynamodb proto_wire proto_net proto_route proto_schema base)

@@ -128,3 +128,6 @@ uint64_t archive_disks_last_s(const struct controller *c, uint32_t *out_broker);
 bool resumes_needs_seal(const struct controller *c, const struct db_shard *shard);
 /* Proposes the SEALs of such shards. */
 void resumes_sealed(struct controller *c, const Weir__ShardsSealed *in);
+/* seals.c: for a command that notes the seal. 0 unless a topic needs it, since version 7 lacks it. */
+uint64_t seal_ordinal_end(const struct controller *c, const struct db_shard *shard,
+                          const Weir__SealedShard *in);

@@ -319,6 +319,16 @@ static void fill_fence(const struct controller *c, struct item *item,
     out->fresh = row != NULL && replica_is_new(row, effect->broker, effect->disk_gen);
 }
 
+static bool is_closed_link(const Weir__KafkaTopic *topic, uint64_t shard)
+{
+    for (size_t i = 0; i < topic->n_closed; i++) {
+        if (topic->closed[i]->shard == (uint32_t)shard) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void fill_grant(const struct controller *c, struct item *item,
                        const struct election_effect *effect)
 {
@@ -335,8 +345,9 @@ static void fill_grant(const struct controller *c, struct item *item,
     out->generation = row == NULL ? 0 : row->generation;
     out->waits_for_parents = row != NULL && row->lineage.state == DB_SHARD_WAITING;
     const Weir__StreamAttributes *stream = watch_attributes(c->watch, (uint32_t)(out->shard >> 32));
-    out->has_ordinals = stream != NULL && stream->kafka != NULL && row != NULL &&
-                        row->lineage.state != DB_SHARD_CLOSED;
+    out->has_ordinals =
+        stream != NULL && stream->kafka != NULL && row != NULL &&
+        (row->lineage.state != DB_SHARD_CLOSED || is_closed_link(stream->kafka, row->id));
 }
 
 /* False: a point cannot be read, and no grant may go without it. */

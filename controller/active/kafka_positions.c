@@ -12,6 +12,7 @@
 #include "controller/context/rights.h"
 #include "controller/state/db/kafka_groups.h"
 #include "lib/kafka_topic/consumer.h"
+#include "proto/route/kafka_chain.h"
 #include "proto/schema/in_arena.h"
 
 enum {
@@ -61,6 +62,7 @@ static Weir__KafkaPositions__Topic *new_topic(struct arena *arena, const struct 
     for (size_t i = 0; i < settings->n_shards; i++) {
         weir__kafka_positions__partition__init(list[i] = &all[i]);
         all[i].shard = settings->shards[i];
+        all[i].first_shard = kafka_link_at(settings, (uint32_t)i, 0).shard;
         all[i].offset = -1;
     }
     return topic;
@@ -154,25 +156,60 @@ static void take_offsets(struct gathering *g, uint64_t group)
     }
 }
 
+/* Adds one of its links, the newest first. False: no earlier link matters, because the reader is past
+ * them, or this link has lost records. */
+static bool add_link_lag(const struct controller *c, uint64_t shard, const struct kafka_link *link,
+                         const struct lag_shard *size, Weir__KafkaPositions__Partition *at)
+{
+    const uint64_t offset = at->offset < 0 ? 0 : (uint64_t)at->offset;
+    const uint64_t next = max_u64(offset, size->first_ordinal);
+    const uint64_t records = kafka_records_between(next, size->next_ordinal);
+    at->first = size->first_ordinal;
+    at->records += records;
+    if (records > 0) {
+        at->ms = lag_ordinal_behind_ms(sizes_lag(c), shard, next, controller_clock_ms(c));
+    }
+    if (size->refused_ordinal > at->refused) {
+        at->refused = size->refused_ordinal;
+        at->refused_ms = sizes_refused_ms(c, size);
+    }
+    return offset < link->first_offset &&
+           kafka_records_between(link->first_offset, size->first_ordinal) == 0;
+}
+
+/* False: a leader has not reported yet. */
+static bool work_out_lag(const struct controller *c, uint32_t stream, uint32_t partition,
+                         Weir__KafkaPositions__Partition *at)
+{
+    const Weir__KafkaTopic *topic = watch_attributes(c->watch, stream)->kafka;
+    for (uint32_t index = kafka_link_count(topic, partition); index-- > 0;) {
+        const struct kafka_link link = kafka_link_at(topic, partition, index);
+        const uint64_t shard = db_shard_id(stream, link.shard);
+        const struct db_shard *row = watch_shard(c->watch, shard);
+        const struct lag_shard *size = lag_find(sizes_lag(c), shard);
+        if (!kafka_link_is_last(&link) && (row == NULL || row->phase == DB_SHARD_DELETED)) {
+            break;
+        }
+        if (size == NULL || !size->has_ordinals) {
+            at->records = at->ms = 0;
+            return false;
+        }
+        if (!add_link_lag(c, shard, &link, size, at)) {
+            break;
+        }
+    }
+    return true;
+}
+
 static void work_out_lags(const struct controller *c, Weir__KafkaPositions__Topic *topic)
 {
-    const uint64_t now_ms = controller_clock_ms(c);
     topic->is_known = topic->has_offsets;
-    for (size_t p = 0; p < topic->n_partitions; p++) {
+    for (uint32_t p = 0; p < topic->n_partitions; p++) {
         Weir__KafkaPositions__Partition *at = topic->partitions[p];
-        const uint64_t shard = db_shard_id(topic->stream_id, at->shard);
-        const struct lag_shard *size = lag_find(sizes_lag(c), shard);
-        if (at->offset >= 0 && (size == NULL || !size->has_ordinals)) {
+        bool has_lag = at->offset >= 0 || at->is_unattended;
+        if (has_lag && !work_out_lag(c, topic->stream_id, p, at) && at->offset >= 0) {
             at->is_unreported = true;
             topic->is_known = false;
-        } else if (size != NULL && size->has_ordinals && (at->offset >= 0 || at->is_unattended)) {
-            at->first = size->first_ordinal;
-            at->refused = size->refused_ordinal;
-            at->refused_ms = sizes_refused_ms(c, size);
-            uint64_t next = max_u64(at->offset < 0 ? 0 : (uint64_t)at->offset, at->first);
-            at->records = kafka_records_between(next, size->next_ordinal);
-            at->ms =
-                at->records == 0 ? 0 : lag_ordinal_behind_ms(sizes_lag(c), shard, next, now_ms);
         }
         if (at->offset >= 0) {
             topic->records += at->records;
@@ -455,7 +492,7 @@ static void describe_former(struct positions_call *r, const Weir__FormerPosition
         turn_to_topic(&g, watch_stream(r->c->watch, (uint32_t)(lease->shard >> 32)));
         for (size_t p = 0; g.topic != NULL && p < g.topic->n_partitions; p++) {
             Weir__KafkaPositions__Partition *at = g.topic->partitions[p];
-            if (at->shard == (uint32_t)lease->shard) {
+            if (at->first_shard == (uint32_t)lease->shard) {
                 bool has_offset =
                     lease->checkpoint->type == WEIR__LEASE_POSITION_TYPE__LEASE_AT_OFFSET;
                 at->offset = has_offset ? (int64_t)lease->checkpoint->offset : -1;

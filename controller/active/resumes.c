@@ -56,6 +56,7 @@ void resumes_sealed(struct controller *c, const Weir__ShardsSealed *in)
         const struct db_shard *shard = watch_shard(c->watch, in->shards[i]->shard);
         if (shard != NULL && shard->epoch == in->shards[i]->epoch && resumes_needs_seal(c, shard)) {
             add(p, shard, in->shards[i]->end);
+            p->item[p->count - 1].ordinal_end = seal_ordinal_end(c, shard, in->shards[i]);
         }
     }
     propose(c, p);

@@ -33,9 +33,35 @@ static bool awaits_first_seal(const struct db_shard *shard)
            shard->phase != DB_SHARD_DELETED;
 }
 
+/* Its partition still ends with it. For a closed shard that is so only if a restore has combined its row
+ * with the topic of a moment before. */
+static bool is_last_link(const struct controller *c, const struct db_shard *shard)
+{
+    const Weir__StreamAttributes *stream = watch_attributes(c->watch, (uint32_t)(shard->id >> 32));
+    const Weir__KafkaTopic *topic = stream == NULL ? NULL : stream->kafka;
+    for (size_t p = 0; topic != NULL && p < topic->n_shards; p++) {
+        if (topic->shards[p] == (uint32_t)shard->id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool awaits_seal(const struct controller *c, const struct db_shard *shard)
+{
+    return awaits_first_seal(shard) || (shard->lineage.state == DB_SHARD_CLOSED &&
+                                        shard->phase != DB_SHARD_DELETED && is_last_link(c, shard));
+}
+
+uint64_t seal_ordinal_end(const struct controller *c, const struct db_shard *shard,
+                          const Weir__SealedShard *in)
+{
+    return is_last_link(c, shard) ? in->ordinal_end : 0;
+}
+
 static bool is_to_close(const struct controller *c, const struct db_shard *shard)
 {
-    return awaits_first_seal(shard) || resumes_needs_seal(c, shard);
+    return awaits_seal(c, shard) || resumes_needs_seal(c, shard);
 }
 
 /* Without a leader it is asked again when there is one. */
@@ -162,11 +188,12 @@ void handle_shards_sealed(struct controller *c, struct client *client, Weir__Sha
             row->epoch == in->shards[i]->epoch && !controller_awaits_escrow(c)) {
             note_childless(own(c), row);
         }
-        if (row != NULL && awaits_first_seal(row) && !resumes_needs_seal(c, row)) {
+        if (row != NULL && awaits_seal(c, row) && !resumes_needs_seal(c, row)) {
             weir__cmd_shards_sealed__shard__init(&items[count]);
             items[count].shard = in->shards[i]->shard;
             items[count].end = in->shards[i]->end;
             items[count].time_ms = in->shards[i]->time_ms;
+            items[count].ordinal_end = seal_ordinal_end(c, row, in->shards[i]);
             pointers[count] = &items[count];
             count++;
         }

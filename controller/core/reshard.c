@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/check.h"
 #include "base/cleanup.h"
 
 void reshard_step_release(struct reshard_step *step)
@@ -166,6 +167,57 @@ enum status reshard_next_step(struct reshard_shard *open, size_t count, uint32_t
     if (status != STATUS_OK) {
         reshard_step_release(&step);
         return status;
+    }
+    *out = step;
+    return STATUS_OK;
+}
+
+/* ---- splits alone ---- */
+
+/* Its upper bits. Ranges that are equal but for rounding have the same, or differ by 1. */
+static uint64_t width_of(struct hash_range range)
+{
+    return range.last.high - range.first.high - (range.last.low < range.first.low);
+}
+
+static int compare_widths(const void *a, const void *b)
+{
+    const struct reshard_shard *left = a, *right = b;
+    uint64_t x = width_of(left->range), y = width_of(right->range);
+    return x != y ? (x > y ? -1 : 1) : compare_shards(a, b);
+}
+
+enum status reshard_next_splits(struct reshard_shard *open, size_t count, uint32_t target,
+                                struct reshard_step *out)
+{
+    if (count > 0) {
+        qsort(open, count, sizeof(*open), compare_shards);
+    }
+    if (target == 0 || !covers_all(open, count)) {
+        return STATUS_INVALID;
+    }
+    qsort(open, count, sizeof(*open), compare_widths);
+    /* A shard that is no wider than the halves of the widest waits for the next step. */
+    size_t splits = 0;
+    while (splits < count && count + splits < target &&
+           width_of(open[splits].range) > width_of(open[0].range) / 2 + 1) {
+        splits++;
+    }
+    qsort(open, splits, sizeof(*open), compare_shards);
+    struct reshard_step step = {.child = calloc(2 * splits + 1, sizeof(*step.child)),
+                                .last = count + splits >= target};
+    if (step.child == NULL) {
+        return STATUS_NO_MEMORY;
+    }
+    for (uint32_t i = 0; i < splits; i++) {
+        struct hash_range halves[2];
+        CHECK(reshard_split(open[i].range, reshard_middle(open[i].range), halves) == STATUS_OK);
+        for (size_t half = 0; half < 2; half++) {
+            step.child[step.count++] = (struct reshard_child){.range = halves[half],
+                                                              .parent_count = 1,
+                                                              .parent = {open[i].number},
+                                                              .component = i};
+        }
     }
     *out = step;
     return STATUS_OK;

@@ -46,6 +46,12 @@ void reshard_step_release(struct reshard_step *step);
 NODISCARD enum status reshard_next_step(struct reshard_shard *open, size_t count, uint32_t target,
                                         struct reshard_step *out);
 
+/* The same with splits alone, as a Kafka topic needs them: the widest shards are halved, so the ranges
+ * become equal only where their number doubles. Each split's two children are neighbours in the step.
+ * A `target` that is not above `count` leaves nothing to do. */
+NODISCARD enum status reshard_next_splits(struct reshard_shard *open, size_t count, uint32_t target,
+                                          struct reshard_step *out);
+
 /* Whether `target` equal ranges are narrower than some of the open shards, and wider than none. */
 bool reshard_only_narrows(const struct reshard_shard *open, size_t count, uint32_t target);
 

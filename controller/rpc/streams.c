@@ -282,6 +282,15 @@ void handle_reshard(struct controller *c, struct session_call *call, Weir__Resha
         session_reply_error(call, STATUS_INVALID, NULL, "a split, a merge or a number of shards");
         return;
     }
+    const struct db_stream *stream = watch_stream_find(c->watch, in->name);
+    if (stream != NULL && watch_attributes(c->watch, stream->id)->kafka != NULL &&
+        !servers_have_reached(c, COMMAND_VERSION_8)) {
+        session_reply_error(call, STATUS_UNSUPPORTED, NULL,
+                            "Stream %s is a Kafka topic, which gets more partitions only after the "
+                            "upgrade is finished: see weirctl upgrade check.",
+                            in->name);
+        return;
+    }
     Weir__CmdReshard reshard = WEIR__CMD_RESHARD__INIT;
     reshard.reshard = in;
     Weir__Command command = COMMAND(RESHARD, reshard, &reshard);

@@ -78,12 +78,6 @@ bool route_link_of(const struct route_stream *stream, uint64_t shard, struct kaf
            kafka_link_of_shard(topic, kafka_partition_in_order(topic, at), (uint32_t)shard, out);
 }
 
-int32_t route_partition_of(const struct route_stream *stream, uint64_t shard)
-{
-    struct kafka_link link;
-    return route_link_of(stream, shard, &link) ? (int32_t)link.partition : -1;
-}
-
 const struct route_shard *route_link_shard(const struct route_stream *stream,
                                            const struct kafka_link *link)
 {
@@ -99,10 +93,4 @@ bool route_previous_link(const struct route_stream *stream, const struct kafka_l
     }
     *out = kafka_link_at(stream->attributes->kafka, link->partition, link->index - 1);
     return route_link_shard(stream, out) != NULL;
-}
-
-uint32_t route_topic_first_epoch(const struct route_stream *stream, uint64_t shard)
-{
-    struct kafka_link link;
-    return route_link_of(stream, shard, &link) ? link.first_epoch : 0;
 }

@@ -19,10 +19,8 @@ const struct route_stream *route_topic_by_id(const struct route *route,
 uint32_t route_partition_count(const struct route_stream *stream);
 /* The partition's open shard. NULL: there is no such partition. */
 const struct route_shard *route_partition(const struct route_stream *stream, int32_t partition);
-/* -1: the shard is in no partition, for example because it was closed before the switch. */
-int32_t route_partition_of(const struct route_stream *stream, uint64_t shard);
 
-/* False: the shard is in no partition. */
+/* False: the shard is in no partition, for example because it was closed before the switch. */
 bool route_link_of(const struct route_stream *stream, uint64_t shard, struct kafka_link *out);
 /* NULL: the link's shard has expired. */
 const struct route_shard *route_link_shard(const struct route_stream *stream,
@@ -30,6 +28,3 @@ const struct route_shard *route_link_shard(const struct route_stream *stream,
 /* The link before this one. False: there is none, or its shard has expired. */
 bool route_previous_link(const struct route_stream *stream, const struct kafka_link *link,
                          struct kafka_link *out);
-
-/* The shard's batches of earlier epochs are not in the topic. 0: it is in no partition. */
-uint32_t route_topic_first_epoch(const struct route_stream *stream, uint64_t shard);

@@ -6,6 +6,7 @@
 #include "base/array.h"
 #include "base/check.h"
 #include "base/minmax.h"
+#include "proto/route/mutant.h"
 
 /* Where the partition's closed links begin in topic->closed. */
 static size_t closed_start(const Weir__KafkaTopic *topic, uint32_t partition)
@@ -54,7 +55,8 @@ struct kafka_link kafka_link_of_offset(const Weir__KafkaTopic *topic, uint32_t p
 {
     size_t start = closed_start(topic, partition);
     uint32_t closed = kafka_link_count(topic, partition) - 1;
-    ARRAY_SEARCH(uint32_t, index, closed, topic->closed[start + index]->end_offset <= offset);
+    ARRAY_SEARCH(uint32_t, index, closed,
+                 topic->closed[start + index]->end_offset + CHAIN_MUTANT(END_IN_PARENT) <= offset);
     return kafka_link_at(topic, partition, index);
 }
 
@@ -71,12 +73,15 @@ bool kafka_link_of_shard(const Weir__KafkaTopic *topic, uint32_t partition, uint
 
 uint64_t kafka_link_offset(const struct kafka_link *link, uint64_t ordinal)
 {
-    return link->first_offset + min_u64(ordinal, link->end_offset - link->first_offset);
+    uint64_t most =
+        CHAIN_MUTANT(OFFSET_BEYOND_END) ? UINT64_MAX : link->end_offset - link->first_offset;
+    return link->first_offset + min_u64(ordinal, most);
 }
 
 uint32_t kafka_link_epoch(const struct kafka_link *link, uint32_t epoch)
 {
-    return (uint32_t)min_u64((uint64_t)link->epochs_before + epoch, link->last_epoch);
+    return (uint32_t)min_u64((uint64_t)link->epochs_before + epoch,
+                             CHAIN_MUTANT(EPOCH_BEYOND_END) ? UINT32_MAX : link->last_epoch);
 }
 
 uint64_t kafka_link_ordinal(const struct kafka_link *link, uint64_t offset)
@@ -118,7 +123,8 @@ NODISCARD static bool order_new_partition(Weir__KafkaTopic *topic, uint32_t spli
         }
     }
     size_t place = 0;
-    while (place + 1 < topic->n_hash_order && topic->hash_order[place] != split_partition) {
+    while (place + 1 < topic->n_hash_order &&
+           (topic->hash_order[place] != split_partition || CHAIN_MUTANT(NEW_PARTITION_LAST))) {
         place++;
     }
     return insert_number(&topic->hash_order, &topic->n_hash_order, place + 1,
@@ -140,8 +146,10 @@ NODISCARD static bool close_last_link(Weir__KafkaTopic *topic, const struct kafk
     link->partition = split->partition;
     link->shard = last.shard;
     link->first_epoch = last.first_epoch;
-    link->end_offset = kafka_link_offset(&last, split->ordinal_end);
-    link->last_epoch = kafka_link_epoch(&last, split->epoch);
+    link->end_offset = CHAIN_MUTANT(OFFSETS_RESTART) ? split->ordinal_end
+                                                     : kafka_link_offset(&last, split->ordinal_end);
+    link->last_epoch =
+        CHAIN_MUTANT(EPOCHS_RESTART) ? split->epoch : kafka_link_epoch(&last, split->epoch);
     link->producers_end = split->producers_end;
     memmove(list + at + 1, list + at, (topic->n_closed++ - at) * sizeof(Weir__KafkaLink *));
     list[at] = link;

@@ -21,8 +21,7 @@ ROUTES_OF_EVERY_USER = {"POST /session", "GET /session", "DELETE /session", "POS
                         "DELETE /live/:live/watches/:watch", "GET /sso", "POST /sso"}
 METHODS_OF_EVERY_USER = {"HELLO", "ACT_AS", "ALLOCATE_PRODUCERS", "SUBSCRIBE_CREDIT", "GET_IDENTITY", "WEB_IDENTITY"}
 KAFKA_REQUESTS_OF_EVERY_USER = {"DescribeAcls", "CreateAcls", "DeleteAcls",  # these are always refused
-                                "ApiVersions", "SaslHandshake", "SaslAuthenticate", "DescribeCluster", "InitProducerId",
-                                "CreatePartitions"}
+                                "ApiVersions", "SaslHandshake", "SaslAuthenticate", "DescribeCluster", "InitProducerId"}
 # The methods without one fixed rule, and the start of a call that sends each.
 SENDERS = {
     "EVENTS": "weirctl events", "LAG_HISTORY": "GET /history of=app",

@@ -67,7 +67,8 @@ static void produce_records(const struct produce_rules *rules, struct api_writer
     uint64_t decompressed = 0;
     for (uint32_t i = 0; i < FETCH_RECORDS / batch_records; i++) {
         struct api_batch *b = &batches[i];
-        *b = (struct api_batch){.shard = SHARD_ID, .order = &order, .done = on_produced};
+        *b = (struct api_batch){
+            .shard = SHARD_ID, .link.end_offset = UINT64_MAX, .order = &order, .done = on_produced};
         build_batch(batch_records, &sent[i]);
         CHECK(produce_check(&coder, rules, buf_bytes(&sent[i]), &decompressed, b, &b->error) ==
               KAFKA_NONE);

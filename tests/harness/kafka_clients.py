@@ -226,12 +226,13 @@ class Kafka(contextlib.ExitStack):
         """A new connection to it."""
         return self.connect(self.leader_id(topic, partition))
 
-    def wait_for_topic(self, topic):
-        """Until every broker knows a leader of each partition."""
+    def wait_for_topic(self, topic, partitions=1):
+        """Until every broker knows a leader of each partition, of which there are at least so many."""
         for address in self.addresses():
             with self.connect(address) as connection:
                 wait_for(f"{address} knows the leaders of {topic}", 60, lambda connection=connection: (
-                    (found := connection.topic(topic)).error_code == 0 and all(p.leader_id > 0 for p in found.partitions)))
+                    (found := connection.topic(topic)).error_code == 0 and len(found.partitions) >= partitions
+                    and all(p.leader_id > 0 for p in found.partitions)))
         return topic
 
     def create_topic(self, partitions=1, settings=None, name=None):
@@ -242,6 +243,14 @@ class Kafka(contextlib.ExitStack):
             (result,) = connection.call("CreateTopics", topics=[topic], timeout_ms=int(patient(30) * 1000)).topics
         expect(result.error_code == 0, f"CreateTopics: error {result.error_code}: {result.error_message}")
         return self.wait_for_topic(topic["name"])
+
+    def grow(self, topic, partitions):
+        """By CreatePartitions. Waits until every broker knows them."""
+        with self.connect() as connection:
+            wanted = [{"name": topic, "count": partitions, "assignments": None}]
+            (result,) = connection.call("CreatePartitions", topics=wanted, timeout_ms=int(patient(25) * 1000)).results
+        expect(result.error_code == 0, f"CreatePartitions: error {result.error_code}: {result.error_message}")
+        return self.wait_for_topic(topic, partitions)
 
 
 @contextlib.contextmanager

@@ -22,11 +22,9 @@ pytestmark = pytest.mark.cluster(kafka=True, settings=["loops=2"])
 CLIENTS = "java", "franz_go", "kafkajs", "kcat"
 PAD = "ab" * 100  # clients do not compress what would grow
 SKIP = 1 << 40
-FIXED_SHARDS = "a topic's shards are fixed"
-# Of a transaction and CreatePartitions. Clients drop some of Weir's messages.
-REFUSALS = {"java": ("TransactionalIdAuthorizationException", FIXED_SHARDS),
-            "franz_go": ("TRANSACTIONAL_ID_AUTHORIZATION_FAILED", FIXED_SHARDS),
-            "kafkajs": ("Failed to find group coordinator", "is not supported")}
+# Of a transaction. Clients drop some of Weir's messages.
+REFUSALS = {"java": "TransactionalIdAuthorizationException", "franz_go": "TRANSACTIONAL_ID_AUTHORIZATION_FAILED",
+            "kafkajs": "Failed to find group coordinator"}
 MSK = "software.amazon.msk.auth.iam"
 MSK_LOGINS = {
     "OAUTHBEARER": {"sasl.jaas.config": "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required;",
@@ -109,9 +107,10 @@ def test_a_client_manages_topics_and_hears_what_is_not_built(cluster, kafka, cli
         assert cluster.json("weirctl", "stream", "describe", topic)["retention_hours"] == 3
         assert "config" in session.refusal("set", topic, "no.such", 1).lower()
         session.do("write", topic, "none", *["null", "v"] * 3)
-        for command, shown in zip(("transact", "grow"), REFUSALS[client]):
-            assert shown in session.refusal(command, topic)
-        assert session.do("count", topic) == "3"
+        assert REFUSALS[client] in session.refusal("transact", topic)
+        session.do("grow", topic)
+        session.wait("the topic has grown", lambda: session.do("count", topic) == "9")
+        assert "partitions" in session.refusal("grow", topic).lower()
         session.do("delete", topic)
         session.wait("the topic is gone", lambda: kafka.connect().topic(topic).error_code != 0)
 
@@ -147,7 +146,6 @@ def test_kafkas_own_tools(kafka, tmp_path):
         assert topic in tool("TopicCommand", "--list").split()
         described = tool("TopicCommand", f"--describe --topic {topic}")
         assert all(part in described for part in ("PartitionCount: 2", "ReplicationFactor: 3", "retention.ms=7200000"))
-        assert FIXED_SHARDS in tool("TopicCommand", f"--alter --topic {topic} --partitions 3", 1)
         tool("ConfigCommand", f"--alter {entity} --add-config max.message.bytes=5000 --delete-config retention.ms")
         session.wait("the change is shown", lambda: "max.message.bytes=5000" in (shown := tool("ConfigCommand", f"--describe {entity}"))
                      and "retention.ms" not in shown)
@@ -176,6 +174,8 @@ def test_kafkas_own_tools(kafka, tmp_path):
         session.do("leave", "b")
         assert "successful" in tool(groups, f"--delete --group {group}")
         assert group not in tool(groups, "--list").split()
+        tool("TopicCommand", f"--alter --topic {topic} --partitions 3")
+        assert tool("GetOffsetShell", f"--topic {kafka.wait_for_topic(topic)}").split() == [f"{topic}:0:5", f"{topic}:1:2", f"{topic}:2:0"]
         tool("TopicCommand", f"--delete --topic {topic}")
         session.wait("the topic is gone", lambda: topic not in tool("TopicCommand", "--list").split())
 

@@ -19,6 +19,7 @@ pytestmark = pytest.mark.cluster(kafka=True, settings=["loops=2"], controller_se
 UNKNOWN_TOPIC, TOO_LARGE, METADATA_TOO_LARGE, NOT_COORDINATOR, ILLEGAL_GENERATION, INCONSISTENT, INVALID_GROUP = 3, 10, 12, 16, 22, 23, 24
 UNKNOWN_MEMBER, INVALID_SESSION, REBALANCING, COMMIT_TOO_LARGE, TOPIC_DENIED, GROUP_DENIED, POLICY_VIOLATION = 25, 26, 27, 28, 29, 30, 44
 INVALID_REQUEST, NO_TRANSACTIONS, NON_EMPTY, NOT_FOUND, ID_REQUIRED, GROUP_FULL, FENCED = 42, 53, 68, 69, 79, 81, 82
+JOIN_GROUP = 11
 OLDEST = {"OffsetCommit": 2, "OffsetFetch": 1}
 
 
@@ -145,11 +146,14 @@ def test_timeouts_remove_who_does_not_join_sync_or_heartbeat(kafka):
     silent.wait_for_members(0)
 
 
-def test_a_static_member_is_replaced_and_removed_by_its_instance(kafka, topic):
+@pytest.mark.parametrize("join_version", [8, 9])
+def test_a_static_member_is_replaced_and_removed_by_its_instance(kafka, topic, join_version):
     group = unique("static")
     old, new = Member(kafka, group, 1, "pod").lead_alone(), Member(kafka, group, 2, "pod")
+    new.connection.versions[JOIN_GROUP] = range(join_version + 1)
     reply = new.begin_join()()
-    assert (reply.generation_id, reply.leader, reply.members) == (old.generation, old.id, [])
+    shown = reply.generation_id, reply.leader, [member.member_id for member in reply.members], reply.skip_assignment
+    assert shown == ((old.generation, new.id, [new.id], True) if join_version == 9 else (old.generation, old.id, [], False))
     assert bytes(new.begin_sync()().assignment) == b"all" and new.commit(topic, 1) == 0
     assert old.heartbeat() == old.commit(topic, 2) == old.begin_join()().error_code == old.leave() == FENCED
     assert Member(kafka, group, 3, "pod").leave() == 0 and new.heartbeat() == UNKNOWN_MEMBER

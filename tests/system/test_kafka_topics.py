@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from confluent_kafka import KafkaException
-from confluent_kafka.admin import (AclBinding, AclBindingFilter, AclOperation, AclPermissionType, AdminClient, NewPartitions, NewTopic,
+from confluent_kafka.admin import (AclBinding, AclBindingFilter, AclOperation, AclPermissionType, AdminClient, NewTopic,
                                    ResourcePatternType, ResourceType)
 from old_programs import programs_of
 
@@ -116,13 +116,12 @@ def test_a_topic_begins_with_the_first_record_after_the_switch(cluster, kafka, a
 
 
 @pytest.mark.main
-def test_the_shards_of_a_topic_are_fixed(cluster, kafka, admin):
+def test_the_shards_of_a_topic_are_not_merged(cluster, kafka, admin):
     name, kinesis = kafka.create_topic(2), admin.kinesis
-    for command in "stream reshard {} 4", "shard split {} 0", "shard merge {} 0 1", "stream mode {} on-demand":
+    for command in "stream reshard {} 1", "shard merge {} 0 1", "stream mode {} on-demand":
         assert "is a Kafka topic" in refusal(cluster, command.format(name))
     shard, arn = "shardId-00000000000", kinesis.describe_stream_summary(StreamName=name)["StreamDescriptionSummary"]["StreamARN"]
-    for call, arguments in ((kinesis.update_shard_count, {"TargetShardCount": 4, "ScalingType": "UNIFORM_SCALING"}),
-                            (kinesis.split_shard, {"ShardToSplit": shard + "0", "NewStartingHashKey": "1000"}),
+    for call, arguments in ((kinesis.update_shard_count, {"TargetShardCount": 1, "ScalingType": "UNIFORM_SCALING"}),
                             (kinesis.merge_shards, {"ShardToMerge": shard + "0", "AdjacentShardToMerge": shard + "1"}),
                             (kinesis.update_stream_mode, {"StreamModeDetails": {"StreamMode": "ON_DEMAND"}})):
         with pytest.raises(kinesis.exceptions.ClientError, match="ValidationException.*is a Kafka topic"):
@@ -316,13 +315,6 @@ def test_a_setting_that_the_older_request_omits_never_shortens_the_retention(clu
     resource = {"resource_type": TOPIC, "resource_name": name, "configs": new_topic(name, named)["configs"]}
     assert kafka.connect().call("AlterConfigs", resources=[resource]).responses[0].error_code == 0
     assert describe(cluster, name)["retention_hours"] == hours
-
-
-@pytest.mark.main
-def test_more_partitions_are_refused_with_the_reason(kafka):
-    name, admin = kafka.create_topic(), AdminClient(kafka.librdkafka())
-    with pytest.raises(KafkaException, match="a topic's shards are fixed"):
-        admin.create_partitions([NewPartitions(name, 2)])[name].result()
 
 
 @pytest.mark.main

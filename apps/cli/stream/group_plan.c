@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/minmax.h"
 #include "client/admin/admin.h"
+#include "client/admin/stream_details.h"
 #include "lib/kafka_topic/consumer.h"
 
 enum { AT_FIRST, AT_NEXT, AT_TARGET, ASKS_OF_MOVE };
@@ -22,16 +23,40 @@ struct group_planning {
     struct weir_error *error;
     const struct weir_app_lease *only; /* NULL: all of the stream, or of all streams */
     struct admin_locating target;      /* without its shard */
+    struct weir_app_lease link;        /* `only`, with the shard that was named: it may be closed */
 };
 
 /* ---- which partitions, and where to ---- */
 
+/* The partition of which this is a closed shard; UINT32_MAX: there is none. */
+static uint32_t partition_of_closed(const struct group_planning *p, const char *name,
+                                    uint32_t shard)
+{
+    struct weir_stream *stream = NULL;
+    struct weir_error ignored;
+    uint32_t partition = UINT32_MAX;
+    if (weir_stream_describe(p->probe->client, name, false,
+                             (uint32_t)max_u64(probe_left_ms(p->probe), 1), &stream,
+                             &ignored) == WEIR_OK) {
+        const Weir__KafkaTopic *topic = admin_stream_attributes(stream)->kafka;
+        for (size_t i = 0; topic != NULL && i < topic->n_closed; i++) {
+            partition = topic->closed[i]->shard == shard ? topic->closed[i]->partition : partition;
+        }
+    }
+    weir_stream_free(stream);
+    return partition;
+}
+
 static enum weir_status find_partition(struct group_planning *p, const uint32_t *shard)
 {
     const struct group_change *change = p->change;
+    uint32_t closed_in = UINT32_MAX;
     for (size_t i = 0; i < p->d->lease_count; i++) {
         const struct weir_app_lease *lease = &p->d->leases[i];
-        if ((shard != NULL && lease->shard != *shard) ||
+        if (shard != NULL && p->d->partitions[i] == 0) {
+            closed_in = partition_of_closed(p, lease->stream, *shard);
+        }
+        if ((shard != NULL && lease->shard != *shard && p->d->partitions[i] != closed_in) ||
             (change->partition != NULL && p->d->partitions[i] != *change->partition) ||
             (change->stream != NULL && strcmp(lease->stream, change->stream) != 0)) {
             continue;
@@ -43,6 +68,8 @@ static enum weir_status find_partition(struct group_planning *p, const uint32_t 
                                         : "streams: choose one with --stream");
         }
         p->only = lease;
+        p->link = *lease;
+        p->link.shard = shard != NULL ? *shard : lease->shard;
     }
     return p->only != NULL ? WEIR_OK
                            : reset_refuse(p->error, WEIR_NOT_FOUND, "%s reads no such partition",
@@ -78,8 +105,12 @@ static enum weir_status aim_group(struct group_planning *p)
     if (change->action != GROUP_RESET) {
         return WEIR_OK;
     }
-    enum weir_status status = reset_aim(
-        p->probe, p->d, *place, p->only != NULL ? &p->only->shard : NULL, &request, p->error);
+    struct description of_link = *p->d;
+    of_link.leases = &p->link;
+    of_link.lease_count = 1;
+    enum weir_status status =
+        p->only != NULL ? reset_aim(p->probe, &of_link, *place, &p->link.shard, &request, p->error)
+                        : reset_aim(p->probe, p->d, *place, NULL, &request, p->error);
     const struct weir_app_position *to = &request.position;
     p->target.by = to->type == WEIR_APP_AT_OFFSET      ? LOCATE_BY(OFFSET)
                    : to->type == WEIR_APP_AT_TIMESTAMP ? LOCATE_BY(ARRIVAL)
@@ -214,7 +245,8 @@ static enum weir_status locate_moves(struct group_planning *p, struct reset_move
                 ? p->target
                 : (struct admin_locating){.by = i % ASKS_OF_MOVE == AT_FIRST ? LOCATE_BY(FIRST)
                                                                              : LOCATE_BY(NEXT)};
-        asks[i].shard = moves[i / ASKS_OF_MOVE].shard;
+        asks[i].shard =
+            asks[i].by == LOCATE_BY(OFFSET) ? p->link.shard : moves[i / ASKS_OF_MOVE].shard;
     }
     enum weir_status status =
         admin_locate(p->probe->client, moves->stream, asks, count * ASKS_OF_MOVE,

@@ -125,7 +125,11 @@ void stream_kafka_print(const struct weir_stream *stream)
         return;
     }
     id_text(a->kafka, id);
-    (void)printf("kafka      topic %s, whose partitions are the open shards\n", id);
+    (void)printf("kafka      topic %s, whose partitions are the open shards", id);
+    for (size_t i = 0; a->kafka->n_closed > 0 && i < a->kafka->n_shards; i++) {
+        (void)printf("%s %u", i == 0 ? "" : ",", a->kafka->shards[i]);
+    }
+    (void)printf("\n");
     for (size_t i = 0; i < kafka_setting_count; i++) {
         const char *value =
             kafka_setting_value(&kafka_settings[i], a, stream->retention_hours, number);
@@ -153,6 +157,13 @@ void stream_kafka_write(struct json *json, const struct weir_stream *stream)
     json_array_begin(json, "partition_shards");
     for (size_t i = 0; i < a->kafka->n_shards; i++) {
         json_number(json, NULL, a->kafka->shards[i]);
+    }
+    json_array_end(json);
+    json_array_begin(json, "partition_hash_keys");
+    for (size_t i = 0; stream->shards != NULL && i < a->kafka->n_shards; i++) {
+        uint32_t shard = a->kafka->shards[i];
+        json_string(json, NULL,
+                    shard < stream->shard_count ? stream->shards[shard].hash_first : "");
     }
     json_array_end(json);
     json_object_begin(json, "settings");

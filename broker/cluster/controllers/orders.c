@@ -87,6 +87,7 @@ void orders_sealed(struct orders *o, const struct shard *shard, uint64_t end, ui
     row.epoch = shard->epoch;
     row.end = end;
     row.time_ms = time_ms;
+    row.ordinal_end = shard->tally.ordinal_end;
     gather(o, &o->seals, &row, sizeof(row));
 }
 

@@ -89,6 +89,7 @@ struct session *peers_link_for(struct peers *peers, struct replica_id to, enum r
     }
     switch ((int)method) {
     case RPC_READ:
+    case RPC_READ_LINK:
     case RPC_REPAIR_GET:
         return peer_lane(peer, LANE_READS);
     case RPC_LEDGER_RECEIVE:

@@ -130,9 +130,12 @@ static void describe_replicas(struct kafka_request *r, const struct route_shard 
     }
 }
 
-static void describe_partition(struct kafka_request *r, const struct route_shard *shard,
+static void describe_partition(struct kafka_request *r, const struct route_stream *stream,
                                struct kafka_metadata_partition *out)
 {
+    const struct route_shard *shard = route_partition(stream, out->partition_index);
+    const struct kafka_link link =
+        kafka_last_link(route_topic(stream), (uint32_t)out->partition_index);
     out->error_code = KAFKA_LEADER_NOT_AVAILABLE;
     out->leader_id = -1;
     if (shard == NULL) { /* its row has not come yet */
@@ -140,7 +143,7 @@ static void describe_partition(struct kafka_request *r, const struct route_shard
     }
     uint32_t id = route_leader(shard).broker;
     const struct route_broker *leader = route_broker(r->kafka->broker->route, id);
-    out->leader_epoch = (int32_t)shard->epoch;
+    out->leader_epoch = (int32_t)kafka_link_epoch(&link, shard->epoch);
     if (is_listed(&r->out.metadata, id)) {
         out->error_code = KAFKA_NONE;
         out->leader_id = (int32_t)id;
@@ -175,7 +178,7 @@ static void describe_topic(struct kafka_request *r, const struct route_stream *s
     KAFKA_LIST(&r->arena, out->partitions, metadata_partition, route_partition_count(stream));
     for (uint32_t i = 0; i < out->partitions.count; i++) {
         out->partitions.at[i].partition_index = (int32_t)i;
-        describe_partition(r, route_partition(stream, (int32_t)i), &out->partitions.at[i]);
+        describe_partition(r, stream, &out->partitions.at[i]);
     }
     if (r->in.metadata.include_topic_authorized_operations) {
         out->topic_authorized_operations = operations_on(r, stream);

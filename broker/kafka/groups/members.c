@@ -50,6 +50,7 @@ static void on_joined(struct kafka_request *r, enum kafka_error error,
         out->protocol_type = group->protocol_type;
         out->protocol_name = group->protocol;
         out->leader = group->leader;
+        out->skip_assignment = reply->skips_assignment;
         KAFKA_LIST(&r->arena, out->members, joined_member, group->n_members);
         for (uint32_t i = 0; i < out->members.count; i++) {
             const Weir__KafkaMember *m = group->members[i];
@@ -82,7 +83,7 @@ static char *fresh_member_id(struct arena *arena, const char *prefix)
 
 void serve_join_group(struct kafka_request *r)
 {
-    enum { REQUIRES_ID_FROM = 4 };
+    enum { REQUIRES_ID_FROM = 4, SKIPS_ASSIGNMENT_FROM = 9 };
     const struct kafka_join_group_request *in = &r->in.join_group;
     Weir__KafkaMember who;
     Weir__KafkaMemberCall call =
@@ -105,6 +106,7 @@ void serve_join_group(struct kafka_request *r)
     }
     call.protocol_type = field_of_text(in->protocol_type);
     call.requires_id = r->header.version >= REQUIRES_ID_FROM;
+    call.can_skip_assignment = r->header.version >= SKIPS_ASSIGNMENT_FROM;
     if (who.id[0] == '\0') {
         call.fresh_id =
             fresh_member_id(&r->arena, who.instance[0] != '\0' ? who.instance : who.client_id);

@@ -122,7 +122,7 @@ enum kafka_error produce_error_of(enum status status, int16_t version)
     case STATUS_NOT_LEADER:
     case STATUS_CLOSING:
     case STATUS_CANCELLED:
-    case STATUS_SEALED: /* the topic is gone, as the client's next metadata will say */
+    case STATUS_SEALED: /* it was split, as the client's next metadata will say */
         return KAFKA_NOT_LEADER_OR_FOLLOWER;
     case STATUS_UNCERTAIN:
     case STATUS_TIMEOUT:

@@ -2,7 +2,7 @@
  * request, and one back. They stay in the request's frame, so only the journal copies them.
  *
  * A connection has one writer at each group, and mails keep their order. While a partition has batches
- * under way, further ones follow them, even if it has moved to another group. If one fails, so do all
+ * under way, further ones follow them, even if it has moved to another group or shard. If one fails, so do all
  * that came before its response left: the client cannot have known of the failure. */
 #include <stdlib.h>
 
@@ -18,7 +18,7 @@ struct lane {
 
 /* It exists while it has batches. */
 struct partition {
-    struct idmap_node node; /* by shard */
+    struct idmap_node node; /* by produce_batch.first_shard */
     bool is_mapped;         /* false once the client has been told of a failure */
     uint32_t batches;
     struct lane *lane;
@@ -123,14 +123,16 @@ enum status pipeline_add(struct pipeline *pipeline, struct production *p, struct
 {
     const struct gateway_options *broker = p->r->kafka->broker;
     uint64_t shard = b->put.shard;
-    struct partition *partition = (struct partition *)idmap_find(&pipeline->partitions, shard);
+    struct partition *partition =
+        (struct partition *)idmap_find(&pipeline->partitions, b->first_shard);
     struct lane *lane =
         partition != NULL
             ? partition->lane
             : lane_to(pipeline, broker->find_exit(broker->context, shard, broker->broker));
     struct shipment *s = lane == NULL ? NULL : shipment_for(pipeline, p, lane);
     if (s != NULL && partition == NULL && (partition = malloc(sizeof(*partition))) != NULL) {
-        *partition = (struct partition){.node.key = shard, .is_mapped = true, .lane = lane};
+        *partition =
+            (struct partition){.node.key = b->first_shard, .is_mapped = true, .lane = lane};
         idmap_insert(&pipeline->partitions, &partition->node);
     }
     if (s == NULL || partition == NULL) {

@@ -43,6 +43,7 @@ enum kafka_error produce_error_of(enum status status, int16_t version);
 /* A verified batch, in its request's arena. */
 struct produce_batch {
     struct api_batch put;
+    uint64_t first_shard; /* of its partition, which it names also after a split */
     struct kafka_produce_partition_result *result;
     struct produce_batch *next;  /* of its shipment */
     struct shipment *shipment;   /* private */

@@ -119,7 +119,9 @@ static void take_partition(struct intake *intake, const struct route_stream *str
     }
     b->result = result;
     b->put.shard = shard->shard;
-    b->put.topic_epoch = route_topic_first_epoch(stream, shard->shard);
+    b->put.link = kafka_last_link(rules.topic, (uint32_t)in->index);
+    b->first_shard =
+        (uint64_t)stream->id << 32 | kafka_link_at(rules.topic, (uint32_t)in->index, 0).shard;
     b->put.first_producer_id = route_topic(stream)->first_producer_id;
     b->put.deadline_ms = intake->deadline_ms;
     b->put.encrypt = stream->attributes->encrypted;

@@ -23,7 +23,7 @@ const struct kafka_part kafka_topics_part = {
                  [KAFKA_API_INCREMENTAL_ALTER_CONFIGS] = {.handle =
                                                               serve_incremental_alter_configs},
                  [KAFKA_API_ALTER_CONFIGS] = {.handle = serve_alter_configs},
-                 [KAFKA_API_CREATE_PARTITIONS] = {.handle = refuse_create_partitions}},
+                 [KAFKA_API_CREATE_PARTITIONS] = {.handle = serve_create_partitions}},
 };
 
 /* ---- preparing them ---- */
@@ -144,13 +144,20 @@ static void reject_twins(struct kafka_request *r, const struct changes *all)
 
 /* ---- waiting for the outcome ---- */
 
+static bool is_growth(const struct change *change)
+{
+    return change->call.base.descriptor == &weir__reshard__descriptor;
+}
+
 static bool is_shown(const struct route *route, const struct changes *all)
 {
     bool is = route_version(route) >= all->version;
     for (uint32_t i = 0; is && i < all->count; i++) {
         const struct route_stream *stream =
             all->at[i].after == NULL ? NULL : route_stream(route, all->at[i].after->id);
-        is = stream == NULL || stream->state != WEIR__STREAM_STATE__STREAM_CREATING;
+        is = stream == NULL ||
+             stream->state != (is_growth(&all->at[i]) ? WEIR__STREAM_STATE__STREAM_UPDATING
+                                                      : WEIR__STREAM_STATE__STREAM_CREATING);
     }
     return is;
 }
@@ -185,6 +192,8 @@ static enum kafka_error error_of(const struct kafka_request *r, const struct cha
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     case STATUS_INVALID:
         return KAFKA_INVALID_CONFIG;
+    case STATUS_VALIDATION: /* of a growth: another has overtaken it */
+        return is_growth(change) ? KAFKA_INVALID_PARTITIONS : KAFKA_POLICY_VIOLATION;
     case STATUS_PLACEMENT:
         return KAFKA_INVALID_REPLICATION_FACTOR;
     case STATUS_UNAVAILABLE:
@@ -193,7 +202,7 @@ static enum kafka_error error_of(const struct kafka_request *r, const struct cha
     case STATUS_INTERNAL:
         return KAFKA_UNKNOWN_SERVER_ERROR;
     case STATUS_IN_USE:
-        if (is_creation(change)) {
+        if (is_creation(change) || is_growth(change)) {
             return KAFKA_REQUEST_TIMED_OUT;
         }
         return route_stream_alive(r->kafka->broker->route, change->call.control.stream) == NULL
@@ -212,14 +221,17 @@ static void on_reply(struct kafka_request *r, void *context, enum status status,
     struct changes *all = r->state;
     struct change *change = context;
     const Weir__StreamReply *reply = body;
-    /* Its name is still being deleted, or too many streams are being created. */
-    if (status == STATUS_IN_USE && is_creation(change) && r->kafka->phase == KAFKA_SERVING &&
+    /* Its name is still being deleted, too many streams are being created, or the topic is still being
+     * changed. */
+    if (status == STATUS_IN_USE && (is_creation(change) || is_growth(change)) &&
+        r->kafka->phase == KAFKA_SERVING &&
         kafka_now_ms(r->kafka) + 2 * (uint64_t)RETRY_MS < all->deadline_ms) {
         kafka_wait(r, KAFKA_NO_VERSION, RETRY_MS, ask_next);
         return;
     }
     if (status == STATUS_OK) {
         change->after = reply->stream;
+        all->grows |= is_growth(change);
         all->version = max_u64(all->version, reply->version);
     } else {
         (void)change_report(r, change, error_of(r, change, status), "%s", text);
@@ -230,6 +242,21 @@ static void on_reply(struct kafka_request *r, void *context, enum status status,
     } else {
         ask_next(r);
     }
+}
+
+/* Gives the call a new ID, and returns its method. */
+static enum rpc_method begin_attempt(struct kafka_request *r, struct change *change)
+{
+    if (is_creation(change)) {
+        change->call.create.request = change_new_id(r);
+        return RPC_CREATE_STREAM;
+    }
+    if (is_growth(change)) {
+        change->call.growth.reshard.request = change_new_id(r);
+        return RPC_RESHARD;
+    }
+    change->call.control.request = change_new_id(r);
+    return RPC_STREAM_CONTROL;
 }
 
 static void ask_next(struct kafka_request *r)
@@ -245,19 +272,16 @@ static void ask_next(struct kafka_request *r)
             all->next++;
             continue;
         }
-        bool creates = is_creation(change);
-        *(creates ? &change->call.create.request : &change->call.control.request) =
-            change_new_id(r);
         all->is_asking = true;
-        kafka_ask_controller(r, creates ? RPC_CREATE_STREAM : RPC_STREAM_CONTROL,
-                             &change->call.base, &weir__stream_reply__descriptor, all->deadline_ms,
-                             on_reply, change);
+        kafka_ask_controller(r, begin_attempt(r, change), &change->call.base,
+                             &weir__stream_reply__descriptor, all->deadline_ms, on_reply, change);
         if (all->is_asking) {
             all->is_asking = false;
             return;
         }
     }
-    all->deadline_ms = kafka_now_ms(r->kafka) + SHOWN_MS;
+    all->deadline_ms =
+        max_u64(kafka_now_ms(r->kafka) + SHOWN_MS, all->grows ? all->deadline_ms : 0);
     await_metadata(r);
 }
 

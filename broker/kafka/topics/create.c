@@ -1,5 +1,4 @@
-/* CreateTopics and the automatic creation of topics, which make a stream as CreateStream does, and
- * the refusal of CreatePartitions. */
+/* CreateTopics and the automatic creation of topics, which make a stream as CreateStream does. */
 #include "base/stream_name.h"
 #include "base/trace.h"
 #include "broker/kafka/topics/private.h"
@@ -34,7 +33,7 @@ static void begin_call(struct kafka_request *r, Weir__CreateStream *call, const 
 {
     weir__create_stream__init(call);
     call->name = borrowed(name);
-    call->shards = DEFAULT_PARTITIONS;
+    call->shards = r->kafka->options.default_partitions;
     call->limited = true;
     call->by = (char *)(uintptr_t)arena_copy(&r->arena, bytes_of_string(kafka_principal(r))).data;
     call->kafka = settings;
@@ -126,8 +125,8 @@ static void prepare(struct kafka_request *r, struct change *change,
                             "Topics need all servers upgraded: see weirctl upgrade check.");
     } else if (settings != NULL) {
         begin_call(r, &change->call.create, in->name, settings);
-        change->call.create.shards =
-            in->num_partitions == -1 ? DEFAULT_PARTITIONS : (uint32_t)in->num_partitions;
+        change->call.create.shards = in->num_partitions == -1 ? r->kafka->options.default_partitions
+                                                              : (uint32_t)in->num_partitions;
     }
 }
 
@@ -234,21 +233,4 @@ enum kafka_error kafka_topics_auto_create(struct kafka_request *r, const char *n
     kafka_ask_controller(r, RPC_CREATE_STREAM, &call->base, NULL,
                          kafka_now_ms(r->kafka) + AUTOMATIC_MS, on_created, call->name);
     return KAFKA_LEADER_NOT_AVAILABLE;
-}
-
-/* It is advertised only so that users see the reason. Tools handle this code as they do a broker
- * without the request. The answer is the same for every name, so it needs no permission. */
-void refuse_create_partitions(struct kafka_request *r)
-{
-    const struct kafka_create_partitions_request *in = &r->in.create_partitions;
-    struct kafka_create_partitions_response *out = &r->out.create_partitions;
-    (void)KAFKA_LIST(&r->arena, out->results, grown_topic_result, in->topics.count);
-    for (uint32_t i = 0; i < out->results.count; i++) {
-        out->results.at[i] = (struct kafka_grown_topic_result){
-            .name = in->topics.at[i].name,
-            .error_code = KAFKA_UNSUPPORTED_VERSION,
-            .error_message =
-                "Weir cannot add partitions, because a topic's shards are fixed. Raise their limits, or create another topic."};
-    }
-    kafka_respond(r);
 }

@@ -100,7 +100,10 @@ static void describe_broker(const struct description *d)
         d->out->error_message = "There is no broker with this ID.";
         return;
     }
-    static_assert(REPLICAS_PER_SHARD == 3 && DEFAULT_PARTITIONS == 1, "as shown below");
+    static_assert(REPLICAS_PER_SHARD == 3, "as shown below");
+    const char *partitions =
+        (const char *)arena_format(&d->r->arena, "%u", d->r->kafka->options.default_partitions)
+            .data;
     const struct kafka_setting own[] = {
         {"auto.create.topics.enable",
          .fallback = d->r->kafka->options.creates_topics ? "true" : "false", KAFKA_SETTING_BOOLEAN},
@@ -112,7 +115,7 @@ static void describe_broker(const struct description *d)
         {"inter.broker.protocol.version", .fallback = "3.0", KAFKA_SETTING_STRING},
         {"log.retention.hours", .fallback = "168", KAFKA_SETTING_INT},
         {"node.id", .fallback = id, KAFKA_SETTING_INT},
-        {"num.partitions", .fallback = "1", KAFKA_SETTING_INT},
+        {"num.partitions", .fallback = partitions, KAFKA_SETTING_INT},
         {"offsets.retention.minutes", .fallback = "10080", KAFKA_SETTING_INT},
     };
     const size_t own_count = sizeof(own) / sizeof(own[0]);

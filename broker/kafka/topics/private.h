@@ -5,9 +5,13 @@
 #include "lib/kafka_topic/settings.h"
 #include "proto/route/kafka.h"
 
-enum { DEFAULT_PARTITIONS = 1 };
 enum { RESOURCE_TOPIC = 2, RESOURCE_BROKER = 4 };
 enum { SOURCE_TOPIC = 1, SOURCE_BROKER_FILE = 4, SOURCE_DEFAULT = 5 };
+
+struct growth {
+    Weir__Reshard reshard;
+    Weir__Reshard__Count count;
+};
 
 /* One topic of a request that changes several. */
 struct change {
@@ -18,6 +22,7 @@ struct change {
         ProtobufCMessage base;
         Weir__CreateStream create;
         Weir__StreamControl control;
+        struct growth growth;
     } call;                        /* without a descriptor, the controllers are not asked */
     const Weir__StreamInfo *after; /* once they have done it */
 };
@@ -29,6 +34,7 @@ struct changes {
     uint64_t deadline_ms;
     uint64_t version; /* of the metadata that have all that was done */
     bool is_asking;
+    bool grows; /* splits have begun, and are awaited until the request's own deadline */
     kafka_step *finish;
 };
 
@@ -70,7 +76,7 @@ void serve_delete_records(struct kafka_request *r);
 void serve_describe_configs(struct kafka_request *r);
 void serve_incremental_alter_configs(struct kafka_request *r);
 void serve_alter_configs(struct kafka_request *r);
-void refuse_create_partitions(struct kafka_request *r);
+void serve_create_partitions(struct kafka_request *r);
 
 /* describe.c: of a topic, in the request's arena, or static. */
 const char *setting_shown(struct kafka_request *r, const struct kafka_setting *setting,

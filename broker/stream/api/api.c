@@ -160,6 +160,10 @@ bool api_called(struct api *api, struct session_call *call)
         api_locate(api, call);
     } else if (call->method == RPC_DELETE_RECORDS) {
         api_delete_records(api, call);
+    } else if (call->method == RPC_READ_LINK) {
+        api_read_link(api, call);
+    } else if (call->method == RPC_CHECK_PRODUCER) {
+        api_check_producer(api, call);
     } else if (call->method == RPC_PRODUCER_MARK) {
         api_producer_mark(api, call);
     } else if (call->method == RPC_SHARD_STATUS) {

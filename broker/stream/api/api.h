@@ -43,11 +43,13 @@ struct api_tip {
 struct meter;
 struct history;
 struct quotas;
+struct router;
 
 struct api_options {
     struct net_loop *loop;
     struct shards *shards;
     const struct route *route;
+    struct router *router; /* for the closed shards of Kafka's partitions */
     uint32_t broker;
     /* Asks the other voters of a shard that is led here whether that is still so; tip->done comes
      * later (docs/internals/replication.md, "Tips"). */

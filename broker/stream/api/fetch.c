@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/minmax.h"
 #include "broker/stream/api/fetch_read.h"
+#include "broker/stream/api/links.h"
 #include "broker/stream/api/reply.h"
 #include "broker/stream/api/user_records.h"
 #include "broker/stream/shard/floor.h"
@@ -112,29 +113,49 @@ static void fail(struct fetch_item *item, enum status status)
 static bool open_item(struct fetch_item *item, struct partition *out)
 {
     enum status status = partition_open(item->fetch->api, item->shard, item->epoch, out);
-    if (status != STATUS_OK) {
-        fail(item, status);
+    if (status != STATUS_OK || !kafka_link_is_last(&out->link)) {
+        fail(item, status != STATUS_OK ? status : STATUS_NOT_LEADER);
         return false;
     }
-    item->bounds = partition_bounds(item->fetch->api, out);
-    if (item->ordinal < shard_deleted_ordinal(out->shard)) {
+    struct api *api = item->fetch->api;
+    const struct partition_bounds own = partition_bounds(api, out);
+    item->bounds =
+        (struct partition_bounds){links_first_offset(api, item->shard, &out->link, own.first),
+                                  kafka_link_offset(&out->link, own.next)};
+    uint64_t deleted = shard_deleted_ordinal(out->shard);
+    if (deleted > 0 && item->ordinal < kafka_link_offset(&out->link, deleted)) {
         fail(item, STATUS_EXPIRED);
         return false;
     }
     return true;
 }
 
+/* Of an item that is open: where its next record is. */
+static struct kafka_link link_of_item(const struct fetch_item *item, const struct partition *p)
+{
+    if (item->ordinal >= p->link.first_offset) {
+        return p->link;
+    }
+    const struct route_stream *stream =
+        route_stream(item->fetch->api->options.route, (uint32_t)(item->shard >> 32));
+    return kafka_link_of_offset(route_topic(stream), p->link.partition, item->ordinal);
+}
+
 /* BUSY: it is full. One data key is all that the caller can be told of. */
 NODISCARD static enum status copy_batches(struct fetch_item *item, const struct partition *p,
+                                          const struct kafka_link *link,
                                           struct stored_batches batches, struct user_copy *copy)
 {
     struct api *api = item->fetch->api;
     const struct user_coders coders = {&api->coder, &api->kafka_coder};
-    struct batch_header h, whole = {0};
+    struct batch_header stored, whole = {0};
     struct bytes payload;
     enum status status =
         buf_reserve(copy->out, min_u64(stored_batches_size(&batches), copy->max_bytes));
-    while (status == STATUS_OK && stored_batches_next(&batches, &h, &payload)) {
+    while (status == STATUS_OK && stored_batches_next(&batches, &stored, &payload)) {
+        struct batch_header h = stored;
+        h.ordinal_end = kafka_link_offset(link, stored.ordinal_end);
+        h.epoch = kafka_link_epoch(link, stored.epoch);
         if (h.ordinal_end <= copy->ordinal) {
             continue;
         }
@@ -143,13 +164,14 @@ NODISCARD static enum status copy_batches(struct fetch_item *item, const struct 
         status = has_other_key ? STATUS_BUSY : user_records_copy(coders, &h, payload, copy);
         if (copy->out->size > before) {
             item->key_id = h.key_id != 0 ? h.key_id : item->key_id;
-            item->next_offset =
-                copy->ordinal >= p->committed.ordinal_end ? UINT64_MAX : batch_end(&h);
+            item->next_offset = copy->ordinal >= item->bounds.next ? UINT64_MAX
+                                : kafka_link_is_last(link)         ? batch_end(&h)
+                                                                   : 0;
             item->last_ms = h.append_ms;
         }
-        whole = status == STATUS_OK ? h : whole;
+        whole = status == STATUS_OK ? stored : whole;
     }
-    if (copy->ordinal < p->committed.ordinal_end) {
+    if (copy->ordinal < item->bounds.next && kafka_link_is_last(link)) {
         shard_note_read(p->shard, &whole);
     }
     return status;
@@ -163,16 +185,19 @@ static void on_result(struct fetch_item *item, const struct fetch_result *result
     if (!open_item(item, &p)) {
         return;
     }
+    const struct kafka_link link = link_of_item(item, &p);
+    const struct route_shard *row =
+        route_shard(f->api->options.route, link_shard_id(item->shard, &link));
     size_t before = item->records.size;
     struct user_copy copy = {.out = &item->records,
                              .max_bytes = limit_of(item, 0),
                              .may_exceed = item->may_exceed,
                              .uses_append_time = p.uses_append_time,
-                             .range = p.range,
+                             .range = row != NULL ? row->range : p.range,
                              .ordinal = item->ordinal};
-    enum status status = result->status;
+    enum status status = row != NULL ? result->status : STATUS_EXPIRED;
     if (status == STATUS_OK) {
-        status = copy_batches(item, &p, result->batches, &copy);
+        status = copy_batches(item, &p, &link, result->batches, &copy);
     }
     if (item->records.size == 0) {
         buf_release(&item->records);
@@ -257,8 +282,15 @@ static void start_item(struct fetch_item *item, const struct survey *before)
         fill(item);
         return;
     }
+    const struct kafka_link link = link_of_item(item, &p);
+    const struct fetch_place place = {link_shard_id(item->shard, &link),
+                                      kafka_link_ordinal(&link, item->ordinal)};
+    if (item->ordinal < p.link.first_offset && item->ordinal < item->bounds.first) {
+        fail(item, STATUS_EXPIRED);
+        return;
+    }
     item->phase = FETCH_READING;
-    if (!fetch_read_start(f->api, item, (uint32_t)(limit - item->records.size), on_result)) {
+    if (!fetch_read_start(f->api, item, place, (uint32_t)(limit - item->records.size), on_result)) {
         item->phase = FETCH_READY;
     }
 }

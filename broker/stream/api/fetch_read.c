@@ -5,12 +5,15 @@
 #include "base/hash.h"
 #include "base/minmax.h"
 #include "broker/stream/api/expiry.h"
+#include "broker/stream/api/links.h"
+#include "proto/schema/locate.pb-c.h"
 
 enum {
     READS_MAX = 4096, /* under way or kept */
     KEPT_RESULTS_BYTES_MAX = 64 * 1024 * 1024,
     KEPT_MS = 5000, /* a result; its key may be disabled meanwhile */
     PATIENCE_MS = 5000,
+    LINK_PATIENCE_MS = 30 * 1000, /* its leader may have to ask the archive */
     /* Stored batches are larger than Kafka's by their headers, which matters where limits are small. */
     EXTRA_BYTES_MAX = 16 * 1024,
 };
@@ -103,6 +106,9 @@ static bool is_retained(const struct fetch_read *r, const struct partition *p,
     bool has_expired =
         h->ordinals > 0 && h->append_ms + API_EXPIRY_GRACE_MS < shard_horizon_ms(p->shard);
     bool is_above = batch_ordinal_begin(h) >= r->read.ordinal_end;
+    if (r->read.skips_expired) {
+        return !has_expired && ordinal_is_first_ever(batch_ordinal_begin(h));
+    }
     return h->epoch >= p->topic_epoch && !has_expired &&
            (!is_above || r->follows_loss || !r->read.is_archived);
 }
@@ -133,25 +139,80 @@ static void on_end(struct partition_read *read, enum status status, const char *
     finish(CONTAINER_OF(read, struct fetch_read, read), &result);
 }
 
-static struct fetch_read *find_kept(struct api *api, const struct fetch_item *item)
+/* ---- reading a closed link ---- */
+
+struct link_read {
+    struct link_call call;
+    Weir__ReadLink message;
+    struct fetch_read *read;
+};
+
+static void on_link_batches(struct routed_call *call, const struct leader_reply *reply)
 {
-    IDMAP_FOR_KEY (node, &api->partitions.kept, key_of(item->shard, item->ordinal + 1)) {
+    struct link_read *link = CONTAINER_OF(call, struct link_read, call.call);
+    bool is_gone = reply->status == STATUS_EXPIRED || reply->status == STATUS_NOT_FOUND;
+    /* Any other status, such as NOT_LEADER, would be taken for that of the open shard. */
+    const struct fetch_result result = {
+        .status = reply->status == STATUS_OK ? STATUS_OK
+                  : is_gone                  ? STATUS_EXPIRED
+                                             : STATUS_UNAVAILABLE,
+        .batches = {.more = reply->pieces, .more_count = reply->piece_count}};
+    finish(link->read, &result);
+    arena_release(&link->call.arena);
+    free(link);
+}
+
+static void read_closed_link(struct fetch_read *r, uint32_t max_bytes)
+{
+    struct link_read *link = malloc(sizeof(*link));
+    if (link == NULL) {
+        finish(r, &(struct fetch_result){.status = STATUS_NO_MEMORY});
+        return;
+    }
+    *link = (struct link_read){.message = WEIR__READ_LINK__INIT, .read = r};
+    link->message.shard = r->read.shard;
+    link->message.ordinal = r->read.ordinal_end - 1;
+    link->message.max_bytes = max_bytes;
+    link_call_start(r->read.api, &link->call, r->read.shard, RPC_READ_LINK, &link->message.base,
+                    r->began_ms + LINK_PATIENCE_MS, on_link_batches);
+}
+
+/* ---- either ---- */
+
+/* A reader that comes from the link before must get on, also if a recovery has made this shard begin
+ * above 0. Sent back to the partition's start, it would only arrive here again. */
+static bool enters_link(const struct api *api, struct fetch_place place)
+{
+    struct kafka_link link;
+    return place.ordinal == 0 &&
+           route_link_of(route_stream(api->options.route, (uint32_t)(place.shard >> 32)),
+                         place.shard, &link) &&
+           link.index > 0;
+}
+
+static struct fetch_read *find_kept(struct api *api, struct fetch_place place, bool is_forwarded)
+{
+    IDMAP_FOR_KEY (node, &api->partitions.kept, key_of(place.shard, place.ordinal + 1)) {
         struct fetch_read *r = CONTAINER_OF(node, struct fetch_read, node);
-        if (r->read.shard == item->shard && r->read.ordinal_end == item->ordinal + 1) {
+        if (r->read.shard == place.shard && r->read.ordinal_end == place.ordinal + 1 &&
+            r->is_forwarded == is_forwarded) {
             return r;
         }
     }
     return NULL;
 }
 
-bool fetch_read_start(struct api *api, struct fetch_item *item, uint32_t max_bytes,
+bool fetch_read_start(struct api *api, struct fetch_item *item, struct fetch_place place,
+                      uint32_t max_bytes,
                       void (*on_result)(struct fetch_item *item, const struct fetch_result *result))
 {
-    struct fetch_read *r = find_kept(api, item);
+    bool is_forwarded = place.shard != item->shard;
+    struct fetch_read *r = find_kept(api, place, is_forwarded);
     if (r != NULL) {
         bool is_finished = !list_empty(&r->finished);
         stop_keeping(r);
         r->item = item;
+        r->on_result = on_result;
         item->read = r;
         if (is_finished) {
             finish(r, &(struct fetch_result){r->status, {.first = buf_bytes(&r->batches)}});
@@ -165,8 +226,9 @@ bool fetch_read_start(struct api *api, struct fetch_item *item, uint32_t max_byt
     uint64_t now_ms = net_now_ms(api->options.loop);
     *r = (struct fetch_read){
         .read = {.api = api,
-                 .shard = item->shard,
-                 .ordinal_end = item->ordinal + 1,
+                 .shard = place.shard,
+                 .ordinal_end = place.ordinal + 1,
+                 .skips_expired = enters_link(api, place),
                  .max_bytes =
                      max_bytes + 1 + (uint32_t)min_u64(2 * (uint64_t)max_bytes, EXTRA_BYTES_MAX),
                  .deadline_ms = now_ms + PATIENCE_MS,
@@ -174,11 +236,16 @@ bool fetch_read_start(struct api *api, struct fetch_item *item, uint32_t max_byt
                  .on_end = on_end},
         .began_ms = now_ms,
         .item = item,
-        .on_result = on_result};
+        .on_result = on_result,
+        .is_forwarded = is_forwarded};
     list_init(&r->finished);
     api->partitions.read_count++;
     item->read = r;
-    partition_read_start(&r->read);
+    if (is_forwarded) {
+        read_closed_link(r, max_bytes);
+    } else {
+        partition_read_start(&r->read);
+    }
     return true;
 }
 

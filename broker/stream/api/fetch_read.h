@@ -12,6 +12,11 @@ struct fetch_result {
     struct stored_batches batches;
 };
 
+/* An ordinal of a shard's own. */
+struct fetch_place {
+    uint64_t shard, ordinal;
+};
+
 struct fetch_read {
     struct idmap_node node; /* in api->partitions.kept, while it has no item */
     struct partition_read read;
@@ -20,17 +25,18 @@ struct fetch_read {
     void (*on_result)(struct fetch_item *item, const struct fetch_result *result);
 
     /* Private. */
-    bool follows_loss;
+    bool is_forwarded, follows_loss;
     struct list finished; /* on api->partitions.finished, oldest first; then these are set */
     uint64_t finished_ms;
     enum status status;
     struct buf batches;
 };
 
-/* Begins to read at the item's ordinal, which is below the commit, or takes over a read that was
- * kept. item->read is set until `on_result` is called, which may be before this returns.
+/* Begins to read at a place below the commit, or takes over a read that was kept. Another shard than
+ * the item's is read at its own leader. item->read is set until `on_result` is called, which may be before this returns.
  * False: too many reads are under way. */
-NODISCARD bool fetch_read_start(struct api *api, struct fetch_item *item, uint32_t max_bytes,
+NODISCARD bool fetch_read_start(struct api *api, struct fetch_item *item, struct fetch_place place,
+                                uint32_t max_bytes,
                                 void (*on_result)(struct fetch_item *item,
                                                   const struct fetch_result *result));
 /* `on_result` will not come. */

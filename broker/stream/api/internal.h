@@ -177,6 +177,10 @@ void api_read(struct api *api, struct session_call *call);
 void api_archive_tell(struct api *api, struct session_call *call);
 void api_resolve(struct api *api, struct session_call *call);
 void api_locate(struct api *api, struct session_call *call);
+/* Of that, the search of one shard, in its own ordinals and epochs. */
+void api_locate_in_shard(struct api *api, struct session_call *call);
+void api_read_link(struct api *api, struct session_call *call);
+void api_check_producer(struct api *api, struct session_call *call);
 void api_delete_records(struct api *api, struct session_call *call);
 void api_producer_mark(struct api *api, struct session_call *call);
 void api_shard_status(struct api *api, struct session_call *call);

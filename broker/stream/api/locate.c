@@ -317,7 +317,7 @@ static void start(struct locating *l)
     }
 }
 
-void api_locate(struct api *api, struct session_call *call)
+void api_locate_in_shard(struct api *api, struct session_call *call)
 {
     Weir__Locate *request = weir__locate__unpack(NULL, call->body.size, call->body.data);
     if (request == NULL) {

@@ -5,6 +5,7 @@
 
 #include "base/minmax.h"
 #include "broker/stream/api/internal.h"
+#include "broker/stream/api/links.h"
 #include "broker/stream/api/partition.h"
 #include "broker/stream/quota/quota.h"
 #include "broker/stream/shard/ordinals.h"
@@ -67,7 +68,7 @@ static void on_put_done(struct shard_put *put)
     }
     histogram_note(&api->committed, net_clock_us() - b->came_us);
     b->error.status = STATUS_OK;
-    b->ordinal = put->ordinal;
+    b->ordinal = kafka_link_offset(&b->link, put->ordinal);
     b->append_ms = put->append_ms;
     b->done(b);
 }
@@ -135,7 +136,7 @@ NODISCARD static enum status find_shard(const struct api *api, struct api_batch 
         return error_set(&b->error, STATUS_CLOSING, "broker-%u is stopping", self);
     }
     *out = shards_find(api->options.shards, b->shard);
-    if (*out != NULL && (*out)->open && (*out)->epoch >= b->topic_epoch &&
+    if (*out != NULL && (*out)->open && (*out)->epoch >= b->link.first_epoch &&
         shard_has_ordinals(*out)) {
         return STATUS_OK;
     }
@@ -148,16 +149,18 @@ NODISCARD static enum status find_shard(const struct api *api, struct api_batch 
 }
 
 /* Usually without looking up the commit, which may need the disk while the journal is busy. */
-static uint64_t first_ordinal(struct api *api, struct shard *shard, uint32_t topic_epoch)
+static uint64_t first_ordinal(struct api *api, struct shard *shard, const struct kafka_link *link)
 {
-    struct partition_bounds bounds = {0};
-    if (!shard_topic_first(shard, topic_epoch, &bounds.first)) {
-        (void)api_partition_bounds(api, shard, &bounds);
+    uint64_t first = 0;
+    struct partition_bounds bounds;
+    if (!shard_topic_first(shard, link->first_epoch, &first) &&
+        api_partition_bounds(api, shard, &bounds)) {
+        first = kafka_link_ordinal(link, bounds.first);
     }
-    return bounds.first;
+    return links_first_offset(api, shard->id, link, first);
 }
 
-/* OK: on_put_done() follows. MORE: it needs room in the journal. BUSY: it needs something else. */
+/* OK: on_put_done() follows. EXISTS: a closed link has it. MORE: it needs room in the journal. BUSY: it needs something else. */
 NODISCARD static enum status try_append(struct api *api, struct api_batch *b, bool has_room)
 {
     struct shard *shard = NULL;
@@ -166,9 +169,20 @@ NODISCARD static enum status try_append(struct api *api, struct api_batch *b, bo
         return status;
     }
     shard->first_producer_id = b->first_producer_id;
+    b->first_ordinal = first_ordinal(api, shard, &b->link);
+    b->put = (struct shard_put){.encrypt = b->encrypt,
+                                .created_ms = b->created_ms,
+                                .has_created_ms = b->has_created_ms,
+                                .third_ms = api_third_copy_ms(api, b->shard),
+                                .done = on_put_done};
+    if (b->link.index > 0 && b->header.producer_id != 0 &&
+        (status = links_check_producer(api, shard, b)) != STATUS_OK) {
+        return status;
+    }
     /* A retry takes nothing, and its sender must learn that it is stored. */
     struct token_batch original;
-    if (!shard->is_alone && shard_find_original(shard, &b->header, &original) == STATUS_OK) {
+    if (!shard->is_alone &&
+        (b->put.is_in_sequence || shard_find_original(shard, &b->header, &original) == STATUS_OK)) {
         status = check_rates(api, b);
         if (status == STATUS_OK && !has_room && !api_has_room(api, shard, stored_bytes(b))) {
             status = error_set(&b->error, STATUS_MORE, "the leader's disk does not keep up");
@@ -177,12 +191,6 @@ NODISCARD static enum status try_append(struct api *api, struct api_batch *b, bo
     if (status != STATUS_OK) {
         return status;
     }
-    b->first_ordinal = first_ordinal(api, shard, b->topic_epoch);
-    b->put = (struct shard_put){.encrypt = b->encrypt,
-                                .created_ms = b->created_ms,
-                                .has_created_ms = b->has_created_ms,
-                                .third_ms = api_third_copy_ms(api, b->shard),
-                                .done = on_put_done};
     status = shard_put_kafka(shard, &b->header, b->payload, &b->put, &b->error);
     if (status != STATUS_OK) {
         return status == STATUS_KEY_UNAVAILABLE ? STATUS_BUSY : status; /* it is being fetched */
@@ -257,7 +265,11 @@ static void drain(struct api_writer *writer, bool has_room)
             }
         }
         list_remove(&b->node);
-        if (status != STATUS_OK) {
+        links_forget_batch(b);
+        if (status == STATUS_EXISTS) {
+            b->error.status = STATUS_OK;
+            b->done(b);
+        } else if (status != STATUS_OK) {
             b->error.status = status;
             fail(b);
         }

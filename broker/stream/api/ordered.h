@@ -7,6 +7,7 @@
 #pragma once
 
 #include "broker/stream/api/api.h"
+#include "proto/route/kafka_chain.h"
 
 enum {
     /* Of a stream's limit: a batch that leaves more debt is throttled for so long, and later ones
@@ -26,7 +27,7 @@ struct api_order {
  * `done`. */
 struct api_batch {
     uint64_t shard;
-    uint32_t topic_epoch;       /* what a leader of an earlier one appends is not in the topic */
+    struct kafka_link link;     /* of that shard, the partition's last */
     uint64_t first_producer_id; /* the topic's */
     struct batch_header header; /* the producer's fields */
     struct bytes payload;       /* verified */
@@ -41,7 +42,7 @@ struct api_batch {
     void (*done)(struct api_batch *batch);
 
     /* The result. OK; UNCERTAIN; or it was not stored: as of shard_put(), but TIMEOUT instead of BUSY,
-     * and THROTTLED if its team may store no more. */
+     * and THROTTLED if its team may store no more. Its ordinals are Kafka's offsets. */
     struct error error;
     uint64_t ordinal, append_ms; /* if OK: of its first record, or the original's */
     uint64_t first_ordinal;      /* of the partition, if OK or UNKNOWN_PRODUCER */
@@ -52,6 +53,7 @@ struct api_batch {
     struct api *api;
     uint64_t came_us, came_ms;
     bool is_over_quota;
+    struct link_search *search; /* of the partition's closed links, for its producer */
     struct shard_put put;
 };
 

@@ -16,10 +16,10 @@ struct partition_bounds {
     uint64_t next;  /* at the commit */
 };
 
-/* False: the shard is no partition of a topic, or is not led here. */
+/* Of the shard alone, as Kafka's offsets. False: it is in no partition of a topic, or is not led here. */
 bool api_partition_bounds(struct api *api, struct shard *shard, struct partition_bounds *out);
 
-/* One partition of a Fetch. The caller sets the first four fields and zeroes the others. */
+/* One partition of a Fetch, with its open shard and Kafka's offsets and epochs. The caller sets the first four fields and zeroes the others. */
 struct fetch_item {
     uint64_t shard, ordinal;
     int32_t epoch; /* that the client expects, or PARTITION_ANY_EPOCH */

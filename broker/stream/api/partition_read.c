@@ -73,7 +73,9 @@ bool api_partition_bounds(struct api *api, struct shard *shard, struct partition
         partition_open(api, shard->id, PARTITION_ANY_EPOCH, &p) != STATUS_OK) {
         return false;
     }
-    *out = partition_bounds(api, &p);
+    const struct partition_bounds own = partition_bounds(api, &p);
+    *out = (struct partition_bounds){kafka_link_offset(&p.link, own.first),
+                                     kafka_link_offset(&p.link, own.next)};
     return true;
 }
 

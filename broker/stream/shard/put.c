@@ -419,7 +419,8 @@ NODISCARD static enum status admit(struct shard *shard, const struct batch_heade
     if (status == STATUS_EXISTS) {
         answer_duplicate(shard, h, original, put);
     }
-    return status == STATUS_OK ? check_open(shard, error) : status;
+    bool is_new = status == STATUS_OK || (status == STATUS_UNKNOWN_PRODUCER && put->is_in_sequence);
+    return is_new ? check_open(shard, error) : status;
 }
 
 enum status shard_put(struct shard *shard, struct bytes batch, struct shard_put *put,
@@ -456,6 +457,17 @@ enum status shard_put_kafka(struct shard *shard, const struct batch_header *h, s
     struct batch_header encoded = *h;
     batch_header_encode(&encoded, head);
     return append(shard, &slot, head, payload, put, error);
+}
+
+enum status shard_producer_verdict(struct shard *shard, const struct batch_header *h,
+                                   enum producer_verdict *out)
+{
+    if (!shard->producers_built) {
+        rebuild_queue(shard, true);
+        return STATUS_BUSY;
+    }
+    *out = producer_verdict_of(shard->producers, h);
+    return STATUS_OK;
 }
 
 uint32_t shard_has(const struct shard *shard, const struct batch_header *h)

@@ -18,6 +18,7 @@
 #include "broker/replica/replica.h"
 #include "broker/storage/log/log.h"
 #include "broker/stream/shard/feed.h"
+#include "broker/stream/shard/producer_chain.h"
 #include "broker/stream/shard/producer_table.h"
 #include "broker/stream/shard/token_table.h"
 #include "proto/wire/batch.h"
@@ -445,6 +446,8 @@ struct shard_put {
     uint32_t ordinals;          /* its user records, if shard_has_ordinals() */
     /* In: the shard's hash keys, by which those are counted. NULL: not known. */
     const struct hash_range *range;
+    bool
+        is_in_sequence; /* in: an unknown producer goes on from an earlier shard of the partition */
     bool has_created_ms; /* in: else their create time is the append time */
     uint64_t created_ms; /* in: the greatest of their create times, at most INT64_MAX */
     uint64_t ordinal;    /* of the first of them */
@@ -481,6 +484,10 @@ NODISCARD enum status shard_put_kafka(struct shard *shard, const struct batch_he
  * yet; ask again. Other errors as of producer_table_check(). */
 NODISCARD enum status shard_find_original(const struct shard *shard, const struct batch_header *h,
                                           struct token_batch *out);
+
+/* Of a batch with CODEC_KAFKA and a producer ID. BUSY: ask again. */
+NODISCARD enum status shard_producer_verdict(struct shard *shard, const struct batch_header *h,
+                                             enum producer_verdict *out);
 
 /* How many records of the batch the log has, when this is a retry: the first ones, if the rest was
  * refused. 0: it is new, as far as is known. */

@@ -81,7 +81,7 @@ struct weir_kafka_change {
 };
 
 /* Makes a stream a Kafka topic unless it is one, and changes its settings; or switches it off. Its
- * shards are fixed while it is a topic. No broker of release 1.1 or older can join afterwards.
+ * shards cannot be merged while it is a topic. No broker of release 1.1 or older can join afterwards.
  *
  * INVALID      a setting is unknown, or Weir cannot honour its value
  * VALIDATION   the stream is in on-demand mode, or one of Weir's own

@@ -25,7 +25,8 @@ struct member {
         MEMBER_JOINED,  /* it has not asked for its assignment of this generation */
         MEMBER_SYNCED,
     } phase;
-    void *joining, *syncing; /* the callers who wait; NULL */
+    void *joining, *syncing;  /* the callers who wait; NULL */
+    bool can_skip_assignment; /* says the call that is `joining` */
 };
 
 struct group {

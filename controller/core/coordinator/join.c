@@ -193,6 +193,7 @@ void join_group(struct coordinator *k, const Weir__KafkaMemberCall *in, void *ca
         return;
     }
     m->joining = caller;
+    m->can_skip_assignment = in->can_skip_assignment;
     g->joining_count++;
     group_release(k, m);
 }

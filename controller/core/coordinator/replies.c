@@ -70,9 +70,13 @@ void reply_to_join(struct coordinator *k, struct member *m, kafka_group_error er
     bool assigns = m == g->leader && g->state == GROUP_STATE(COMPLETING_REBALANCE);
     Weir__KafkaMemberReply reply = WEIR__KAFKA_MEMBER_REPLY__INIT;
     reply.member_id = m->row->id;
-    reply.group = group_message(g, assigns, false, &arena);
-    /* A static leader that returns to a stable group must not assign: nobody would learn of it. */
-    if (reply.group != NULL && m == g->leader && !assigns) {
+    /* A static leader that returns to a stable group must not assign: nobody would learn of it. It
+     * still has to watch all members' topics for new partitions. An older client cannot be told so,
+     * and is not told that it leads. */
+    bool returns = m == g->leader && !assigns;
+    reply.skips_assignment = returns && m->can_skip_assignment;
+    reply.group = group_message(g, assigns || reply.skips_assignment, false, &arena);
+    if (reply.group != NULL && returns && !reply.skips_assignment) {
         reply.group->leader = g->former_leader;
     }
     k->answer(caller, reply.group == NULL ? NULL : &reply);

@@ -8,6 +8,7 @@
 #include "controller/state/command/archive.h"
 #include "controller/state/command/attributes.h"
 #include "controller/state/command/empty_shard.h"
+#include "controller/state/command/kafka_topic.h"
 #include "controller/state/command/place.h"
 #include "proto/schema/command_version.h"
 #include "proto/wire/batch.h"
@@ -235,6 +236,7 @@ static bool finish(struct db *db, const Weir__CmdArchive__Resumed *in)
 
 void archive_resumed(struct db *db, const Weir__CmdArchive *in, struct db_result *result)
 {
+    struct kafka_splits splits = {0};
     uint32_t stream = 0;
     for (size_t i = 0; i < in->n_resumed; i++) {
         if (!finish(db, in->resumed[i])) {
@@ -242,10 +244,13 @@ void archive_resumed(struct db *db, const Weir__CmdArchive *in, struct db_result
         }
         uint32_t of = (uint32_t)(in->resumed[i]->shard >> 32);
         if (stream != 0 && of != stream) {
+            kafka_splits_store(db, &splits);
             command_reshard_advance(db, stream, result);
         }
         stream = of;
+        kafka_splits_note_seal(db, &splits, in->resumed[i]->shard, in->resumed[i]->ordinal_end);
     }
+    kafka_splits_store(db, &splits);
     if (stream != 0) {
         command_reshard_advance(db, stream, result);
     }

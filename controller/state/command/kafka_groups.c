@@ -13,6 +13,7 @@
 #include "controller/core/coordinator/mutant.h"
 #include "controller/state/command/attributes.h"
 #include "controller/state/command/internal.h"
+#include "proto/route/kafka_chain.h"
 
 enum { KAFKA_HOUR_MS = 60 * 60 * 1000, KAFKA_USE_STEP_MS = 60 * 1000 };
 
@@ -187,7 +188,7 @@ static Weir__FormerPositions *former_offsets(struct committing *w, const Weir__K
             at[p].type = WEIR__LEASE_POSITION_TYPE__LEASE_SHARD_END;
             db_kafka_offsets_each(w->db, &query, take_former_offset, &at[p]);
             weir__adopted_lease__init(&leases[p]);
-            leases[p].shard = db_shard_id(w->stream.id, topic->shards[index]);
+            leases[p].shard = db_shard_id(w->stream.id, kafka_link_at(topic, index, 0).shard);
             leases[p].checkpoint = &at[p];
             list[former->n_leases++] = &leases[p];
         }

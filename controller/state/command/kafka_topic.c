@@ -14,14 +14,17 @@
 
 enum { ID_BYTES = 16, ID_STREAM_AT = 12 };
 
-bool kafka_topic_fixes_shards(const char *name, const Weir__StreamAttributes *attributes,
-                              struct db_result *result)
+bool kafka_topic_refuses_merges(struct db *db, const char *name,
+                                const Weir__StreamAttributes *attributes, struct db_result *result)
 {
     if (attributes->kafka != NULL) {
-        command_refuse(result, STATUS_VALIDATION,
-                       "Stream %s is a Kafka topic, whose partitions are fixed. For more "
-                       "throughput, see weirctl stream limits.",
-                       name);
+        /* A refusal is stored with its request, so below version 8 it must be that of release 1.2. */
+        command_refuse(result, STATUS_VALIDATION, "Stream %s is a Kafka topic, %s", name,
+                       command_has_reached(db, COMMAND_VERSION_8)
+                           ? "which cannot lose a partition. So its shards can be split, but not "
+                             "merged or scaled on demand."
+                           : "whose partitions are fixed. For more throughput, see weirctl stream "
+                             "limits.");
     }
     return attributes->kafka != NULL;
 }
@@ -130,9 +133,11 @@ static bool may_be_topic(struct control *c, const char *name, const Weir__KafkaC
         command_refuse(c->result, STATUS_VALIDATION, "A Kafka topic cannot be named '%s'.", name);
     } else if (c->attributes->mode == WEIR__STREAM_MODE__STREAM_ON_DEMAND) {
         command_refuse(c->result, STATUS_VALIDATION,
-                       "Stream %s is in on-demand mode, but a Kafka topic has fixed partitions: "
-                       "change it with weirctl stream mode.",
-                       name);
+                       "Stream %s is in on-demand mode, but a Kafka topic %s: change it with "
+                       "weirctl stream mode.",
+                       name,
+                       command_has_reached(c->db, COMMAND_VERSION_8) ? "cannot merge shards"
+                                                                     : "has fixed partitions");
     } else if (in->id.len != ID_BYTES) {
         command_refuse(c->result, STATUS_INVALID, "A topic's ID has %d bytes.", ID_BYTES);
     }

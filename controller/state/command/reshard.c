@@ -45,7 +45,7 @@ static bool find_stream(struct request *r)
                        r->in->name, account);
         return false;
     }
-    if (kafka_topic_fixes_shards(r->stream.name, r->attributes, r->result)) {
+    if (kafka_topic_refuses_reshard(r->db, r->in, r->attributes, r->result)) {
         return false;
     }
     if (r->stream.state != DB_STREAM_ACTIVE) {
@@ -236,7 +236,7 @@ static bool plan(struct request *r, struct reshard_step *out, uint32_t *out_targ
         return false;
     }
     *out_target = in->count->shards;
-    enum status status = reshard_next_step(r->open.shard, r->open.count, in->count->shards, out);
+    enum status status = reshard_plan_step(r->attributes, &r->open, in->count->shards, out);
     if (status != STATUS_OK) {
         command_refuse(r->result, status,
                        status == STATUS_NO_MEMORY ? "out of memory"

@@ -15,6 +15,11 @@ struct open_shards {
 void open_shards_load(struct db *db, uint32_t stream, struct open_shards *open);
 void open_shards_release(struct open_shards *open);
 
+/* The next step to `target` shards. Errors as of reshard_next_step(). */
+NODISCARD enum status reshard_plan_step(const Weir__StreamAttributes *attributes,
+                                        struct open_shards *open, uint32_t target,
+                                        struct reshard_step *out);
+
 /* Makes the step's children: placed, in election, waiting for their parents. The stream's row gets
  * its new number of shards and is put. False: out of memory, which is the result then. */
 NODISCARD bool reshard_begin_step(struct db *db, struct db_stream *stream,

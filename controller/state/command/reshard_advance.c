@@ -15,6 +15,7 @@
 #include "base/cleanup.h"
 #include "controller/state/command/archive.h"
 #include "controller/state/command/attributes.h"
+#include "controller/state/command/kafka_topic.h"
 #include "controller/state/command/place.h"
 #include "controller/state/command/reshard.h"
 
@@ -46,6 +47,13 @@ void open_shards_release(struct open_shards *open)
 }
 
 /* ---- a step ---- */
+
+enum status reshard_plan_step(const Weir__StreamAttributes *attributes, struct open_shards *open,
+                              uint32_t target, struct reshard_step *out)
+{
+    return attributes->kafka != NULL ? reshard_next_splits(open->shard, open->count, target, out)
+                                     : reshard_next_step(open->shard, open->count, target, out);
+}
 
 bool reshard_lacks_space(struct db *db, uint32_t stream, const struct reshard_step *step,
                          struct db_result *result)
@@ -251,10 +259,15 @@ static bool finish(struct db *db, struct db_stream *stream, uint32_t target,
 {
     AUTO(open_shards_release) struct open_shards open = {0};
     AUTO(reshard_step_release) struct reshard_step step = {0};
+    AUTO(attributes_free) Weir__StreamAttributes *attributes = db_attributes_get(db, stream->id);
+    if (attributes == NULL) {
+        result->status = STATUS_NO_MEMORY;
+        return false;
+    }
     if (target != 0) {
         open_shards_load(db, stream->id, &open);
-        enum status status = open.failed ? STATUS_NO_MEMORY
-                                         : reshard_next_step(open.shard, open.count, target, &step);
+        enum status status =
+            open.failed ? STATUS_NO_MEMORY : reshard_plan_step(attributes, &open, target, &step);
         if (status == STATUS_NO_MEMORY) {
             result->status = status;
             return false;
@@ -275,11 +288,6 @@ static bool finish(struct db *db, struct db_stream *stream, uint32_t target,
     } else if (step.count > 0) {
         db_reshard_put(db, stream->id, step.last ? 0 : target);
         return reshard_begin_step(db, stream, &step, result);
-    }
-    AUTO(attributes_free) Weir__StreamAttributes *attributes = db_attributes_get(db, stream->id);
-    if (attributes == NULL) {
-        result->status = STATUS_NO_MEMORY;
-        return false;
     }
     db_reshard_delete(db, stream->id);
     if (stream->state == DB_STREAM_UPDATING && attributes->updating == 0) {
@@ -340,17 +348,20 @@ static bool note_seal(struct db *db, const Weir__CmdShardsSealed__Shard *in)
 void command_shards_sealed(struct db *db, const Weir__Command *command, struct db_result *result)
 {
     const Weir__CmdShardsSealed *in = command->shards_sealed;
+    struct kafka_splits splits = {0};
     uint32_t stream = 0;
     for (size_t i = 0; i < in->n_shards; i++) {
-        if (!note_seal(db, in->shards[i])) {
-            continue;
-        }
         uint32_t of = (uint32_t)(in->shards[i]->shard >> 32);
-        if (stream != 0 && of != stream) {
+        bool is_new = note_seal(db, in->shards[i]);
+        if (is_new && stream != 0 && of != stream) {
+            kafka_splits_store(db, &splits);
             command_reshard_advance(db, stream, result);
         }
-        stream = of;
+        stream = is_new ? of : stream;
+        /* Also if it is not new: a restore may have brought back the topic from before the split. */
+        kafka_splits_note_seal(db, &splits, in->shards[i]->shard, in->shards[i]->ordinal_end);
     }
+    kafka_splits_store(db, &splits);
     if (stream != 0) {
         command_reshard_advance(db, stream, result);
     }

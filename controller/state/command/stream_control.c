@@ -181,8 +181,8 @@ static bool change_mode(struct control *c)
     const Weir__StreamControl__Mode *in = c->in->mode;
     Weir__StreamAttributes *a = c->attributes;
     bool on_demand = in->mode == WEIR__STREAM_MODE__STREAM_ON_DEMAND;
-    if ((on_demand && kafka_topic_fixes_shards(c->stream.name, a, c->result)) || !needs_active(c) ||
-        (in->has_warm && !control_warm_is_good(c, in->mode, in->warm_mibps))) {
+    if ((on_demand && kafka_topic_refuses_merges(c->db, c->stream.name, a, c->result)) ||
+        !needs_active(c) || (in->has_warm && !control_warm_is_good(c, in->mode, in->warm_mibps))) {
         return false;
     }
     if (!on_demand && in->mode != WEIR__STREAM_MODE__STREAM_PROVISIONED) {

@@ -53,15 +53,17 @@ TEST(partitions_are_in_the_order_of_hash_keys)
     assert_ptr_equal(route_topic_by_id(route, id), stream);
     assert_int_equal(route_partition_count(stream), 3);
     assert_ptr_equal(route_partition(stream, 2), &stream->shards[1]);
+    struct kafka_link link;
     for (int32_t i = 0; i < 3; i++) {
         uint64_t shard = route_partition(stream, i)->shard;
-        assert_int_equal(route_partition_of(stream, shard), i);
-        assert_int_equal(route_topic_first_epoch(stream, shard), 5 + i);
+        assert_true(route_link_of(stream, shard, &link));
+        assert_int_equal(link.partition, i);
+        assert_int_equal(link.first_epoch, 5 + i);
     }
     assert_null(route_partition(stream, -1));
     assert_null(route_partition(stream, 3));
-    assert_int_equal(route_partition_of(stream, stream->shards[0].shard), -1);
-    assert_int_equal(route_partition_of(stream, 2), -1); /* of another stream */
+    assert_false(route_link_of(stream, stream->shards[0].shard, &link));
+    assert_false(route_link_of(stream, 2, &link)); /* of another stream */
     assert_null(route_topic_by_id(route, (uint8_t[ROUTE_TOPIC_ID_BYTES]){8, [14] = 1, [15] = 2}));
     assert_null(route_topic_by_name(route, bytes_of("orders\0x", 8)));
     route_free(route);

@@ -98,6 +98,7 @@ static struct api_batch *make(uint32_t bytes, uint32_t records)
                                                    .codec = CODEC_KAFKA},
                                         .payload = bytes_of(zeros, bytes),
                                         .data_bytes = bytes,
+                                        .link.end_offset = UINT64_MAX,
                                         .deadline_ms = now_ms() + PATIENCE_MS,
                                         .order = &order,
                                         .done = on_done};
@@ -256,7 +257,7 @@ TEST(the_leader_of_an_earlier_topic_takes_nothing_for_a_later_one)
 {
     begin();
     struct api_batch *b = make(100, 1);
-    b->topic_epoch = 3;
+    b->link.first_epoch = 3;
     api_write(writer, b);
     world_settle(&bench.world);
     assert_int_equal(b->error.status, STATUS_NOT_LEADER);

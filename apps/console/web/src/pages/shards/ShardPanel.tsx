@@ -72,10 +72,11 @@ interface Props {
   stream: string;
   shard: string;
   shards: ShardRow[];
+  isTopic: boolean;
   onClose(): void;
 }
 
-export function ShardPanel({ stream, shard, shards, onClose }: Props) {
+export function ShardPanel({ stream, shard, shards, isTopic, onClose }: Props) {
   const details = useApi("GET /streams/:stream/shards/:shard", { stream, shard: Number(shard) });
   const writable = Boolean(details.data?.open && details.data.leader);
   const sample = useApi("GET /streams/:stream/hot-keys", writable ? { stream, shard: Number(shard) } : null);
@@ -87,7 +88,7 @@ export function ShardPanel({ stream, shard, shards, onClose }: Props) {
             <ShardState shard={data} />
             <div className="row">
               {data.open && <Split stream={stream} shard={data} at={sample.data?.split_at} onDone={onClose} />}
-              {data.open && <Merge stream={stream} shard={data} shards={shards} onDone={onClose} />}
+              {data.open && !isTopic && <Merge stream={stream} shard={data} shards={shards} onDone={onClose} />}
               {writable && <MoveLeader stream={stream} shard={data} />}
               <Link className="button" to={withQuery(pageOf("stream", stream), { shard })}>
                 Records

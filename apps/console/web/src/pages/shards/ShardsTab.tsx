@@ -71,7 +71,9 @@ function Shards({ stream, shards, isTopic }: { stream: string; shards: ShardRow[
           selected={selected}
         />
       </Card>
-      {selected && <ShardPanel stream={stream} shard={selected} shards={shards} onClose={() => select("")} />}
+      {selected && (
+        <ShardPanel stream={stream} shard={selected} shards={shards} isTopic={isTopic} onClose={() => select("")} />
+      )}
     </>
   );
 }
@@ -91,7 +93,7 @@ export function ShardsTab({ stream: { name, shard_count, kafka } }: { stream: St
         <Filter label="Locate a partition key" value={key} onChange={setKey} />
         <Segmented label="Colour by" options={MEASURES} value={by} onChange={setBy} />
         <div className="end">
-          {isTopic ? "The shards of a Kafka topic are fixed." : <Reshard stream={name} shards={shard_count} />}
+          <Reshard stream={name} shards={shard_count} isTopic={isTopic} />
         </div>
       </div>
       <Loaded of={shards}>{(data) => <Shards stream={name} shards={data.shards} isTopic={isTopic} />}</Loaded>

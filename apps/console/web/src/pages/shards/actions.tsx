@@ -3,7 +3,8 @@ import type { Maybe } from "@/lib/format";
 import { Action } from "@/ui/Action";
 import { Field } from "@/ui/Field";
 
-export function Reshard({ stream, shards }: { stream: string; shards: number | null }) {
+export function Reshard({ stream, shards, isTopic }: { stream: string; shards: number | null; isTopic: boolean }) {
+  const outcome = isTopic ? "Each new shard is a new partition, and none can be removed." : "They get equal hash ranges.";
   return (
     <Action
       label="Reshard"
@@ -16,9 +17,9 @@ export function Reshard({ stream, shards }: { stream: string; shards: number | n
         <Field
           label="Shards"
           type="number"
-          min={1}
+          min={isTopic ? (shards ?? 1) : 1}
           required
-          hint="They get equal hash ranges. Writes continue meanwhile."
+          hint={`${outcome} Writes continue meanwhile.`}
           {...bind("shards")}
         />
       )}
