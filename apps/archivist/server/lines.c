@@ -29,6 +29,8 @@ struct survey {
     uint64_t began_ms;  /* of the first look; 0: there was none */
     uint64_t looked_ms; /* of the last */
     uint64_t silence_ms;
+    uint64_t whole_ms; /* of the last look that listed all states */
+    bool is_whole;     /* this one does */
     struct neighbor *neighbors;
     size_t count, capacity;
     uint32_t recorded; /* the highest generation that this worker has written down */
@@ -89,7 +91,12 @@ static enum status look_at_line(void *context, const char *name, uint64_t bytes)
     }
     struct neighbor *neighbor = &s->neighbors[at];
     const struct archive_name before = neighbor->newest;
-    enum status status = list(s, line, "state", note_state, &neighbor->newest);
+    const struct archive_io *io = s->job.io;
+    enum status status =
+        s->is_whole || before.text[0] == '\0'
+            ? list(s, line, "state", note_state, &neighbor->newest)
+            : io->list_after(io->context, archive_line_prefix(line, "state", "").text, before.text,
+                             note_state, &neighbor->newest, &s->job.error);
     if (s->began_ms != 0 && strcmp(before.text, neighbor->newest.text) != 0) {
         neighbor->writes = lives(s, neighbor) ? neighbor->writes + 1 : 1;
         neighbor->written_ms = clock_steady_ms();
@@ -97,16 +104,19 @@ static enum status look_at_line(void *context, const char *name, uint64_t bytes)
     return status;
 }
 
+/* A line may have thousands of states. Its next one sorts last, unless its clocks were set back. */
 static enum status look(struct survey *s)
 {
     const struct archive_io *io = s->job.io;
     uint64_t now_ms = clock_steady_ms();
+    s->is_whole = now_ms >= s->whole_ms + s->silence_ms / 2;
     enum status status = io->list_lines(io->context, look_at_line, s, &s->job.error);
     if (status == STATUS_OK) {
         /* While the store was away, the others could not write either. */
         bool was_blind = s->began_ms == 0 || now_ms > s->looked_ms + s->silence_ms / 2;
         s->began_ms = was_blind ? now_ms : s->began_ms;
         s->looked_ms = now_ms;
+        s->whole_ms = s->is_whole ? now_ms : s->whole_ms;
     }
     return status;
 }

@@ -299,6 +299,7 @@ void shards_upload(struct lane *lane)
     worker_unlock(worker);
 }
 
+/* A cut may lie within a large piece, and only the uploaders have the memory for writing that anew. */
 void shards_restore(struct lane *lane)
 {
     struct worker *worker = lane->worker;
@@ -307,7 +308,7 @@ void shards_restore(struct lane *lane)
         struct slot *slot = due_slot(worker, clock_steady_ms());
         struct archive_job job;
         if (slot != NULL && slot->row.state == ARCHIVE_RESTORING && lines_are_known(worker) &&
-            lane_begin(lane, slot, &job)) {
+            lane_begin(lane, slot, &job) && !job.view.is_own_log) {
             advance(lane, slot, job);
         } else {
             worker_wait(worker);

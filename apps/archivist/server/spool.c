@@ -3,8 +3,10 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/mman.h>
-#include <sys/statvfs.h>
+#include <sys/vfs.h>
 #include <unistd.h>
+
+#include <linux/magic.h>
 
 #include "apps/archivist/server/worker.h"
 #include "base/array.h"
@@ -35,11 +37,11 @@ struct spool *spool_new(uint64_t memory)
         return NULL;
     }
     const char *directory = getenv("TMPDIR");
-    struct statvfs disk;
+    struct statfs disk;
     spool->fd = open(directory != NULL && directory[0] != '\0' ? directory : "/tmp",
                      O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
-    if (spool->fd >= 0 && fstatvfs(spool->fd, &disk) == 0) {
-        spool->limit = (uint64_t)disk.f_bavail * disk.f_frsize / 2;
+    if (spool->fd >= 0 && fstatfs(spool->fd, &disk) == 0 && disk.f_type != TMPFS_MAGIC) {
+        spool->limit = (uint64_t)disk.f_bavail * (uint64_t)disk.f_bsize / 2;
     }
     if (spool->limit < memory) {
         close_fd(&spool->fd);
@@ -117,7 +119,7 @@ void spool_hold(void *context, const struct archive_block *blocks, size_t count)
     if (spool->count - before < count) {
         trace(TRACE_WARNING, "archive",
               "the restore is slower, because %zu packs do not fit into a temporary file: give "
-              "TMPDIR a directory with more room",
+              "TMPDIR a directory on a disk with more room",
               count - (spool->count - before));
     }
     spool->next = before;

@@ -318,7 +318,7 @@ void upkeep_run(struct lane *lane);
 
 /* ---- spool.c: without the lock ---- */
 
-/* NULL: there is no room for one. Beyond `memory` bytes it needs a directory for temporary files. */
+/* NULL: there is no room for one. Beyond `memory` bytes it needs TMPDIR on a disk. */
 struct spool *spool_new(uint64_t memory);
 void spool_free(struct spool *spool); /* NULL is fine */
 /* As `hold` of struct archive_io, into the lane's spool, which nobody else may be using. */
