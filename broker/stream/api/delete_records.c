@@ -12,6 +12,9 @@
 
 enum { DELETION_PATIENCE_MS = 30 * 1000 };
 
+/* A deletion comes to a partition's last link first, and to its closed links within this time. */
+enum { DELETION_IN_CHAIN_MS = 30 * 1000 };
+
 struct deletion {
     struct api *api;
     struct session_call *call;
@@ -210,6 +213,7 @@ static void deletion_start(struct api *api, struct session_call *call,
                            .tip = {.shard = request->shard, .done = on_deletion_confirmed}};
     struct partition p;
     if (deletion_open(d, &p)) {
+        p.shard->deleting_until_ms = net_now_ms(api->options.loop) + DELETION_IN_CHAIN_MS;
         api->options.confirm(api->options.context, &d->tip);
     }
 }

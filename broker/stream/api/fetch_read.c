@@ -190,12 +190,17 @@ static bool enters_link(const struct api *api, struct fetch_place place)
            link.index > 0;
 }
 
-static struct fetch_read *find_kept(struct api *api, struct fetch_place place, bool is_forwarded)
+static struct fetch_read *find_kept(struct api *api, const struct fetch_item *item,
+                                    struct fetch_place place)
 {
+    const bool is_forwarded = place.shard != item->shard;
+    const struct shard *own = is_forwarded ? shards_find(api->options.shards, item->shard) : NULL;
+    /* What a closed link has sent may have been deleted there since. */
+    const uint64_t valid_from_ms = own != NULL ? own->deleting_until_ms : 0;
     IDMAP_FOR_KEY (node, &api->partitions.kept, key_of(place.shard, place.ordinal + 1)) {
         struct fetch_read *r = CONTAINER_OF(node, struct fetch_read, node);
         if (r->read.shard == place.shard && r->read.ordinal_end == place.ordinal + 1 &&
-            r->is_forwarded == is_forwarded) {
+            r->is_forwarded == is_forwarded && r->began_ms >= valid_from_ms) {
             return r;
         }
     }
@@ -207,7 +212,7 @@ bool fetch_read_start(struct api *api, struct fetch_item *item, struct fetch_pla
                       void (*on_result)(struct fetch_item *item, const struct fetch_result *result))
 {
     bool is_forwarded = place.shard != item->shard;
-    struct fetch_read *r = find_kept(api, place, is_forwarded);
+    struct fetch_read *r = find_kept(api, item, place);
     if (r != NULL) {
         bool is_finished = !list_empty(&r->finished);
         stop_keeping(r);
