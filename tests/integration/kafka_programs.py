@@ -4,7 +4,7 @@
     PROGRAM obey                answers each line of standard input with "ok RESULT" or "refused ERROR":
 
     write TOPIC CODEC KEY VALUE ...     idempotently, with the header codec=CODEC; the word "null" is null
-    write-by-md5 TOPIC none KEY VALUE ...   with the manual's partitioner (Java and Go)
+    write-by-md5 TOPIC HASH,HASH,... KEY VALUE ...   with the manual's partitioner (Java and Go)
     join MEMBER TOPIC GROUP             which then prints "MEMBER has PARTITION ..." and "MEMBER got PARTITION OFFSET KEY VALUE HEADER"
     leave MEMBER
     create TOPIC PARTITIONS NAME VALUE, count TOPIC, set TOPIC NAME VALUE, show TOPIC NAME, delete TOPIC

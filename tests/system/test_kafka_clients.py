@@ -197,23 +197,24 @@ def test_a_role_logs_in_as_at_msk(cluster, kafka, admin, client, mechanism):
         assert "the access key or its secret is not valid" in session.refusal("count", topic)
 
 
-def kinesis_partition(key, count):
-    return int.from_bytes(hashlib.md5(key).digest(), "big") * count >> 128
+def kinesis_partition(key, lowest):
+    hashed = int.from_bytes(hashlib.md5(key).digest(), "big")
+    return lowest.index(max(start for start in lowest if start <= hashed))
 
 
 @pytest.mark.parametrize("client", ["java", "franz_go", "python"])
-def test_the_partitioner_of_the_manual_agrees_with_put_records(kafka, admin, client):
-    topic, keys = kafka.create_topic(7), [f"k{n}" for n in range(200)] + ["größe", "鍵"]
+def test_the_partitioner_of_the_manual_agrees_with_put_records(cluster, kafka, admin, client):
+    topic, keys = kafka.grow(kafka.create_topic(3), 7), [f"k{n}" for n in range(200)] + ["größe", "鍵"]
+    lowest = cluster.json("weirctl", "stream", "describe", topic)["kafka"]["partition_hash_keys"]
     assert admin.kinesis.put_records(StreamName=topic, Records=[{"PartitionKey": key, "Data": "put"} for key in keys])["FailedRecordCount"] == 0
     if client == "python":
         producer = confluent_kafka.Producer(kafka.librdkafka())
-        count = len(producer.list_topics(topic).topics[topic].partitions)
         for key in map(str.encode, keys):
-            producer.produce(topic, b"produced", key, partition=kinesis_partition(key, count))
+            producer.produce(topic, b"produced", key, partition=kinesis_partition(key, list(map(int, lowest))))
         assert producer.flush(patient(60)) == 0
     else:
         with session_of(kafka, client) as session:
-            session.do("write-by-md5", topic, "none", *(word for key in keys for word in (key, "produced")))
+            session.do("write-by-md5", topic, ",".join(lowest), *(word for key in keys for word in (key, "produced")))
     rows = [line.split() for line in kafka.kcat("-C", "-t", topic, "-e", "-f", r"%s %k %p\n").stdout.splitlines()]
     put, produced = ({key: partition for how, key, partition in rows if how == way} for way in ("put", "produced"))
     assert put == produced and set(put) == set(keys) and len(set(put.values())) == 7
@@ -262,7 +263,7 @@ def test_consumers_cross_the_gap_of_a_forced_recovery(own_cluster, own_kafka):
 
 
 def test_amazons_libraries_share_a_topic_with_java(cluster, kafka):
-    """KCL reads what Kafka's producers wrote, by polling and by fan-out. Java's consumer reads KPL's aggregates."""
+    """KCL reads what Kafka's producers wrote, by polling and by fan-out, through a split. Java's consumer reads KPL's aggregates."""
     topic, count = kafka.create_topic(2), 1000
     keys = {b"text": "text", None: "null", b"": "null", b"\xff\x00": "base64:/wA=", b"\xff" * 200: "sha256:" + hashlib.sha256(b"\xff" * 200).hexdigest()}
     wanted = [[f"key-{n % 50}", f"key-{n % 50}", str(n)] for n in range(count)]
@@ -274,7 +275,7 @@ def test_amazons_libraries_share_a_topic_with_java(cluster, kafka):
             wanted += [shown, codec + PAD], [shown]
         assert producer.flush(patient(60)) == 0
     with session_of(kafka, "java") as session:
-        session.do("write", topic, "snappy", "java", PAD, "null", PAD)
+        session.do("write", kafka.grow(topic, 3), "snappy", "java", PAD, "null", PAD)
         wanted += ["java", PAD], ["null", PAD]
     maven.prepare("3.5.1", "Libraries.java")
     program = maven.Program(cluster, "3.5.1", "Libraries", topic, count, "polling", "fan-out", settings=["-Xmx512m", "-Dclient=3.5.1", "-Dfailover=10000"])
@@ -290,6 +291,6 @@ def test_amazons_libraries_share_a_topic_with_java(cluster, kafka):
         session.wait("Java has all", lambda: len(session.of("a", "got")) >= len(wanted))
         got = session.of("a", "got")
     assert sorted(record[2:] for record in got if record[2].startswith("key-")) == sorted(wanted[:count])
-    for partition in "01":
+    for partition in "012":
         offsets = [int(record[1]) for record in got if record[0] == partition]
         assert offsets == list(range(len(offsets)))

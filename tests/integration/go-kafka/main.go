@@ -27,16 +27,28 @@ var codecs = map[string]kgo.CompressionCodec{"none": kgo.NoCompression(), "gzip"
 var ctx = context.Background()
 var members = map[string]func(){} // each makes its member leave
 
-var kinesisPartitioner = kgo.BasicConsistentPartitioner(func(string) func(*kgo.Record, int) int {
-	return func(record *kgo.Record, count int) int {
-		if record.Key == nil {
-			return rand.IntN(count)
-		}
-		digest := md5.Sum(record.Key)
-		hash := new(big.Int).SetBytes(digest[:])
-		return int(hash.Mul(hash, big.NewInt(int64(count))).Rsh(hash, 128).Int64())
+// hashKeys is the list partition_hash_keys of `weirctl stream describe --json`.
+func kinesisPartitioner(hashKeys []string) kgo.Partitioner {
+	lowest := make([]*big.Int, len(hashKeys))
+	for partition, key := range hashKeys {
+		lowest[partition], _ = new(big.Int).SetString(key, 10)
 	}
-})
+	return kgo.BasicConsistentPartitioner(func(string) func(*kgo.Record, int) int {
+		return func(record *kgo.Record, count int) int {
+			if record.Key == nil {
+				return rand.IntN(count)
+			}
+			digest := md5.Sum(record.Key)
+			hash, found := new(big.Int).SetBytes(digest[:]), 0
+			for partition, start := range lowest {
+				if start.Cmp(hash) <= 0 && start.Cmp(lowest[found]) > 0 {
+					found = partition
+				}
+			}
+			return found
+		}
+	})
+}
 
 func must[T any](result T, err error) T {
 	if err != nil {
@@ -196,7 +208,7 @@ func obey(command, name string, rest []string) (any, error) {
 	case "write":
 		return "", write(name, rest, kgo.ProducerBatchCompression(codecs[rest[0]]))
 	case "write-by-md5":
-		return "", write(name, rest, kgo.RecordPartitioner(kinesisPartitioner))
+		return "", write(name, rest, kgo.RecordPartitioner(kinesisPartitioner(strings.Split(rest[0], ","))))
 	case "join":
 		members[name] = join(name, rest[0], rest[1])
 		return "", nil

@@ -12,6 +12,7 @@ import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
@@ -40,7 +41,10 @@ public class KafkaLines {
     static final Map<String, FutureTask<?>> MEMBERS = new ConcurrentHashMap<>();
     static Admin admin;
 
+    // Its setting partition.hash.keys has the list of that name from `weirctl stream describe --json`, with commas.
     public static class KinesisPartitioner implements Partitioner {
+        private final TreeMap<BigInteger, Integer> partitions = new TreeMap<>();
+
         public int partition(String topic, Object key, byte[] keyBytes, Object value, byte[] valueBytes, Cluster cluster) {
             int count = cluster.partitionCountForTopic(topic);
             if (keyBytes == null) {
@@ -48,13 +52,17 @@ public class KafkaLines {
             }
             try {
                 BigInteger hash = new BigInteger(1, MessageDigest.getInstance("MD5").digest(keyBytes));
-                return hash.multiply(BigInteger.valueOf(count)).shiftRight(128).intValue();
+                return partitions.floorEntry(hash).getValue();
             } catch (NoSuchAlgorithmException e) {
                 throw new IllegalStateException(e);
             }
         }
 
-        public void configure(Map<String, ?> settings) {}
+        public void configure(Map<String, ?> settings) {
+            for (String lowest : settings.get("partition.hash.keys").toString().split(",")) {
+                partitions.put(new BigInteger(lowest), partitions.size());
+            }
+        }
 
         public void close() {}
     }
@@ -167,7 +175,7 @@ public class KafkaLines {
         ConfigResource topic = new ConfigResource(ConfigResource.Type.TOPIC, name);
         switch (command) {
             case "write" -> write(name, rest, "compression.type", rest[0]);
-            case "write-by-md5" -> write(name, rest, "partitioner.class", KinesisPartitioner.class.getName());
+            case "write-by-md5" -> write(name, rest, "partitioner.class", KinesisPartitioner.class.getName(), "partition.hash.keys", rest[0]);
             case "join" -> {
                 MEMBERS.put(name, new FutureTask<>(() -> consume(name, rest[0], rest[1]), null));
                 new Thread(MEMBERS.get(name)).start();
