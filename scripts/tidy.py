@@ -48,6 +48,7 @@ LAYERS = {
     "lib/topics": "lib/aws proto/schema",
     "lib/delivery/name": "lib/record",
     "lib/delivery/spec": "lib/delivery/name lib/record lib/record/file",
+    "lib/delivery/destination": "lib/delivery/spec lib/record",
     "lib/process": "lib/http proto/net proto/schema",
     "lib/objects": "lib/aws lib/delivery/spec",
     "lib/oidc": "lib/objects",
@@ -157,7 +158,8 @@ PARTS = {
 # Folders whose headers are all public; and everywhere the list of what mutants leave out.
 OPEN = ("lib/kafka_topic",
         "apps/analytics/definition", "apps/analytics/live", "apps/archivist/core", "apps/delivery/parquet", "apps/delivery/record",
-        "apps/delivery/sink", "apps/status", "base", "broker/cluster/health", "broker/cluster/peers", "broker/cluster/repair",
+        *(f"apps/delivery/{name}" for name in ("context", "database", "function", "transfer")),
+        "apps/status", "base", "broker/cluster/health", "broker/cluster/peers", "broker/cluster/repair",
         "broker/gateway", "broker/gateway/keys", "broker/storage/crypt", "client/cluster", "client/handle", "client/reader",
         "controller/context", "controller/core", "controller/core/moves", "controller/state", "lib/analytics", "lib/archive", "lib/aws",
         "lib/access", "lib/delivery/name", "lib/delivery/spec", "lib/dynamodb", "lib/iam", "lib/iam/rights", "lib/objects", "lib/process",
@@ -183,7 +185,7 @@ PUBLIC = ("lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/sql/value/rules.h",
           "controller/active/kafka_groups.h", "controller/state/command/kafka_groups.h", "controller/state/db/kafka_groups.h",
           "controller/state/db/indexes.h", "controller/state/db/mentions.h", "controller/state/db/definition_tags.h", "proto/route/search.h",
           "broker/stream/api/partition.h", "broker/stream/shard/ordinals.h",
-          "apps/delivery/catalog/commit.h")
+          "apps/delivery/destination/list.h", "apps/delivery/redrive/redrives.h", "apps/delivery/catalog/commit.h")
 PURE = ("apps/analytics/exchange/", "apps/analytics/schedule/", "apps/archivist/core/", "apps/delivery/window/", "apps/topics/fanout/",
         "apps/analytics/live/phase", "apps/delivery/iceberg/", "apps/worker/probes", "lib/identity/", "lib/risk/", "lib/usage/", "lib/team/",
         "broker/kafka/wire/", "broker/stream/quota/", "lib/kafka_topic/",

@@ -24,15 +24,23 @@ add_subdirectory(iceberg)
 weir_library(delivery_evaluate SOURCES evaluate/evaluate.c evaluate/process.c LINK delivery_spec worker_turnstile process ${JQ_LIBRARY})
 weir_library(delivery_catalog SOURCES catalog/catalog.c catalog/rest.c catalog/request.c catalog/directory.c catalog/document.c
     catalog/storage.c catalog/marks.c catalog/commit.c catalog/expire.c LINK delivery_iceberg objects PkgConfig::CURL)
-weir_library(delivery_sink SOURCES sink/sink.c sink/parcel.c
-    sink/endpoint.c sink/search.c sink/splunk.c sink/function.c sink/commits.c sink/connection.c sink/sql.c sink/rows.c sink/table.c sink/follow.c sink/changes.c sink/upsert.c
-    sink/copy.c sink/pool.c sink/mark.c sink/pg_type.c sink/time_array.c sink/invoke.c
-    LINK delivery_catalog objects function delivery_event delivery_record weir_client aws PkgConfig::CURL PkgConfig::OPENSSL PkgConfig::PQ m)
-weir_library(delivery_server SOURCES server/reconcile.c server/targets.c server/reports.c
-    server/counts.c server/delivery.c server/lane.c server/object.c server/send.c server/pass.c
-    server/retry.c server/members.c server/memory.c server/redrive.c server/requests.c server/redshift.c server/reenter.c
-    server/correct.c server/trial.c server/poller.c server/give_up.c server/invoking.c server/messages.c
-    server/iceberg.c server/committer.c server/sample.c server/schema.c server/flaws.c server/earlier.c server/results.c
-    server/leftovers.c server/lookup.c server/redrives.c server/repeats.c server/resume.c server/backed_up.c
-    LINK analytics_snapshots topics delivery_window delivery_record delivery_evaluate delivery_sink worker)
+weir_library(delivery_parcel SOURCES parcel/parcel.c LINK function delivery_event delivery_record weir_client)
+weir_library(delivery_database SOURCES database/commits.c database/connection.c database/sql.c database/rows.c database/table.c
+    database/follow.c database/changes.c database/upsert.c database/copy.c database/pool.c database/mark.c database/pg_type.c
+    database/time_array.c LINK delivery_parcel objects aws PkgConfig::CURL PkgConfig::OPENSSL PkgConfig::PQ m)
+weir_library(delivery_sink SOURCES sink/sink.c LINK delivery_database)
+weir_library(delivery_context SOURCES context/plan.c context/targets.c context/memory.c context/notify.c
+    LINK analytics_snapshots topics delivery_window delivery_evaluate delivery_catalog delivery_sink worker)
+weir_library(delivery_function SOURCES function/transform.c function/invoke.c function/invoking.c function/messages.c
+    function/poller.c LINK delivery_context)
+weir_library(delivery_transfer SOURCES transfer/send.c transfer/requests.c transfer/retry.c transfer/counts.c transfer/flaws.c
+    transfer/earlier.c transfer/backed_up.c transfer/pass.c transfer/reenter.c transfer/object.c transfer/leftovers.c
+    transfer/results.c transfer/give_up.c LINK delivery_function)
+file(GLOB_RECURSE destinations CONFIGURE_DEPENDS destination/*.c)
+weir_library(delivery_destination SOURCES ${destinations} LINK delivery_transfer)
+weir_library(delivery_redrive SOURCES redrive/redrive.c redrive/redrives.c redrive/lookup.c redrive/repeats.c redrive/resume.c
+    LINK delivery_transfer)
+weir_library(delivery_running SOURCES running/delivery.c running/lane.c running/correct.c LINK delivery_transfer)
+weir_library(delivery_server SOURCES server/reconcile.c server/members.c server/reports.c server/trial.c
+    LINK delivery_running delivery_redrive delivery_destination)
 weir_program(weir-delivery SOURCES server/main.c LINK delivery_server topics_server PkgConfig::UV)

@@ -43,7 +43,7 @@ static const char *choose(const Weir__DefinitionReply *targets, struct target_qu
             if (strcmp(row->name, query.name) == 0) {
                 return row->name;
             }
-        } else if (query.bucket != NULL || target.type == TARGET_FUNCTION) {
+        } else if (query.bucket != NULL || target_traits(&target)->is_function) {
             target_consider(&target, row->name, query, &choice);
         }
     }

@@ -35,8 +35,9 @@ static enum lending lending_of(const struct store_change *change, struct bytes b
                                const ProtobufCBinaryData *token)
 {
     struct target *store = change->target;
-    if (target_parse(body, store, &(struct error){0}) != STATUS_OK || store->type != TARGET_S3 ||
-        store->share_with[0] != '\0' || target_is_confined(store)) {
+    if (target_parse(body, store, &(struct error){0}) != STATUS_OK ||
+        !target_traits(store)->has_buckets || store->share_with[0] != '\0' ||
+        target_is_confined(store)) {
         return LENDS_NOTHING;
     }
     return store->worker_credentials || (token != NULL && token->len > 0) ? LENDS_TOKEN : LENDS_KEY;
@@ -87,7 +88,7 @@ static bool stages_in_store(const struct store_change *change, const Weir__Defin
         if (spec_parse(buf_bytes(&body), spec, &(struct error){0}) == STATUS_OK &&
             strcmp(spec->backup, change->wanted->name) == 0 &&
             load_target(change, spec->own_target ? TARGET_OWN_KIND : TARGET_KIND, spec->target) &&
-            change->target->type == TARGET_REDSHIFT) {
+            target_traits(change->target)->stages_in_backup) {
             return true;
         }
     }

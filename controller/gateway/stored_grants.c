@@ -90,16 +90,16 @@ static const char *describe_sharing(const struct search *s, const struct spec *s
     if (to == NULL) {
         return NULL;
     }
-    const char *name = to->type == TARGET_REDSHIFT ? spec->backup : to->role;
+    const char *name = target_traits(to)->stages_in_backup ? spec->backup : to->role;
     const struct target *store = read_target(s, TARGET_KIND, name, arena);
-    if (store == NULL || store->type != TARGET_S3 || store->share_with[0] != '\0') {
+    if (store == NULL || !target_traits(store)->has_buckets || store->share_with[0] != '\0') {
         return NULL;
     }
     return (const char *)arena_format(
                arena,
                "it sends the %s of target %s to %s. If that is meant, list the server in the target's --share-with. If not, delete the delivery, and then replace the target's secret",
-               to->type == TARGET_REDSHIFT ? "secret key" : "signatures and session token", name,
-               url_shown(to->url).text)
+               target_traits(to)->stages_in_backup ? "secret key" : "signatures and session token",
+               name, url_shown(to->url).text)
         .data;
 }
 

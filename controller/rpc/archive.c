@@ -32,7 +32,7 @@ static enum status check_target(struct controller *c, const char *name, const ch
         return error_set(error, STATUS_INVALID,
                          "target %s cannot hold an archive: use an S3 target or a directory", name);
     }
-    if (target->type == TARGET_S3 && bucket[0] == '\0') {
+    if (target_traits(target)->has_buckets && bucket[0] == '\0') {
         return error_set(error, STATUS_INVALID, "an archive in S3 needs a bucket: pass --bucket");
     }
     return STATUS_OK;

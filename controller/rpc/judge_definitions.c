@@ -101,7 +101,7 @@ static bool allows_sharing(const struct asking *a, const char *name, const char 
 static bool allows_staging(const struct asking *a, const struct target *target, bool is_new)
 {
     const struct access_resource role = {.kind = ARN_ROLE, .name = a->spec->backup};
-    if (target->type != TARGET_REDSHIFT) {
+    if (!target_traits(target)->stages_in_backup) {
         return judge_no_more(a->j, ACCESS_STAGING);
     }
     return judge_resource(a->j, ACCESS_STAGING, role) &&
@@ -142,7 +142,7 @@ static bool allows_new_targets(const struct asking *a, const struct spec *before
     }
     const struct target *target = read_target(a, body);
     return target != NULL && allows_staging(a, target, is_new_pair) &&
-           (target->type != TARGET_FUNCTION || a->spec->invokes ||
+           (!target_traits(target)->is_function || a->spec->invokes ||
             allows_invoking(a, a->spec->target));
 }
 
@@ -273,7 +273,7 @@ static bool allows_patterns(const struct asking *a, const struct target *target,
                             const struct target *before, bool is_changed)
 {
     bool affects_others = target_has_patterns(target) || target_has_patterns(before) ||
-                          (target->type == TARGET_FUNCTION && overrides_function(a));
+                          (target_traits(target)->is_function && overrides_function(a));
     return !is_changed || !affects_others ||
            judge_rule(a->j, ACCESS_weir_OperateCluster, access_cluster);
 }

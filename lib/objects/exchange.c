@@ -154,14 +154,14 @@ static enum status sign_search(struct exchange *x, const struct target *target)
 enum status exchange_login(struct exchange *x, const struct target *target)
 {
     char plain[LOGIN_BYTES], line[2 * LOGIN_BYTES] = "Basic ";
-    if (target->type == TARGET_SEARCH && target->region[0] != '\0') {
+    if (target_traits(target)->takes_api_keys && target->region[0] != '\0') {
         return sign_search(x, target);
     }
     if (target->access_key[0] != '\0') {
         _Static_assert(sizeof(plain) >= TARGET_KEY_BYTES + TARGET_SECRET_BYTES, "both fit");
         int length = snprintf(plain, sizeof(plain), "%s:%s", target->access_key, target->secret);
         base64_encode(bytes_of(plain, (size_t)length), (uint8_t *)line + strlen(line));
-    } else if (target->type == TARGET_SEARCH && target->secret[0] != '\0') {
+    } else if (target_traits(target)->takes_api_keys && target->secret[0] != '\0') {
         (void)snprintf(line, sizeof(line), "ApiKey %s", target->secret);
     } else {
         return STATUS_OK;

@@ -52,9 +52,10 @@ struct connector *objects_connector(struct objects *objects)
 static enum status ready_for_objects(struct objects *objects, const struct target *target,
                                      struct error *error)
 {
-    return target->type == TARGET_S3 ? connector_prepare(&objects->http, target, error)
-                                     : error_set(error, STATUS_INVALID, "%s is not an object store",
-                                                 url_shown(target->url).text);
+    return target_traits(target)->has_buckets
+               ? connector_prepare(&objects->http, target, error)
+               : error_set(error, STATUS_INVALID, "%s is not an object store",
+                           url_shown(target->url).text);
 }
 
 void objects_wait_if_throttled(struct objects *objects, bool waits)
@@ -147,7 +148,7 @@ enum status objects_put(struct objects *objects, const struct target *target,
         objects->failure = OBJECTS_IMPOSSIBLE;
         return STATUS_VALIDATION;
     }
-    if (target->type == TARGET_FOLDER) {
+    if (target_traits(target)->is_local) {
         enum status written = may_use(target, object->bucket, error)
                                   ? folder_put(target, object, error)
                                   : STATUS_DENIED;
@@ -169,7 +170,7 @@ bool objects_lacks(struct objects *objects, const struct target *target,
                    const struct object *object)
 {
     struct error why;
-    if (target->type == TARGET_FOLDER) {
+    if (target_traits(target)->is_local) {
         return folder_lacks(target, object);
     }
     return ready_for_objects(objects, target, &why) == STATUS_OK &&
@@ -182,7 +183,7 @@ enum status objects_try(struct objects *objects, const struct target *target,
     if (check_name(object, error) != STATUS_OK) {
         return STATUS_VALIDATION;
     }
-    if (target->type == TARGET_FOLDER) {
+    if (target_traits(target)->is_local) {
         return may_use(target, object->bucket, error) ? folder_try(target, object, error)
                                                       : STATUS_DENIED;
     }
@@ -193,7 +194,7 @@ enum status objects_try(struct objects *objects, const struct target *target,
 enum status objects_delete(struct objects *objects, const struct target *target,
                            const struct object *object, struct error *error)
 {
-    if (target->type == TARGET_FOLDER) {
+    if (target_traits(target)->is_local) {
         return may_use(target, object->bucket, error) ? folder_delete(target, object, error)
                                                       : STATUS_DENIED;
     }
@@ -205,7 +206,7 @@ enum status objects_delete(struct objects *objects, const struct target *target,
 enum status objects_get(struct objects *objects, const struct target *target,
                         const struct object *object, struct buf *out, struct error *error)
 {
-    if (target->type == TARGET_FOLDER) {
+    if (target_traits(target)->is_local) {
         return may_use(target, object->bucket, error) ? folder_get(target, object, out, error)
                                                       : STATUS_DENIED;
     }
@@ -218,7 +219,7 @@ enum status objects_get_range(struct objects *objects, const struct target *targ
                               const struct object *object, struct objects_range range,
                               struct buf *out, struct error *error)
 {
-    if (target->type == TARGET_FOLDER) {
+    if (target_traits(target)->is_local) {
         return may_use(target, object->bucket, error)
                    ? folder_get_range(target, object, range, out, error)
                    : STATUS_DENIED;
@@ -251,7 +252,7 @@ static enum status list_page(struct objects *objects, const struct target *targe
 enum status objects_each(struct objects *objects, const struct target *target,
                          const struct objects_listing *listing, struct error *error)
 {
-    if (target->type == TARGET_FOLDER) {
+    if (target_traits(target)->is_local) {
         return may_use(target, listing->bucket, error) ? folder_each(target, listing, error)
                                                        : STATUS_DENIED;
     }

@@ -1,7 +1,7 @@
 /* A line of columns, and a record behind it. Whatever the record is, each of its bytes is read or
  * rejected once, files of both formats and the text of a COPY can be written, and the columns that
  * are inferred from it are understood. */
-#include "apps/delivery/sink/rows.h"
+#include "apps/delivery/database/rows.h"
 #include "apps/delivery/record/convert.h"
 #include "base/cleanup.h"
 #include "lib/record/infer.h"

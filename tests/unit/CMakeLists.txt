@@ -114,7 +114,7 @@ set_source_files_properties(${CMAKE_SOURCE_DIR}/apps/topics/fanout/fanout.c PROP
 weir_test_needs(apps/delivery/format LINK delivery_format z)
 weir_test_needs(apps/delivery/parquet LINK delivery_record)
 weir_test_needs(apps/topics/push LINK topics_push http SOURCES ${certificates})
-weir_test_needs(apps/delivery/server/lane WRAP weir_lease_shard_number lease_get_memo)
+weir_test_needs(apps/delivery/running/lane WRAP weir_lease_shard_number lease_get_memo)
 weir_test_needs(apps/delivery/server/reconcile WRAP weir_define weir_definitions_free)
 weir_test_needs(apps/topics/server/counts WRAP net_now_ms)
 weir_test_needs(apps/worker/watch WRAP weir_define weir_definitions_free worker_repeat)

@@ -155,7 +155,7 @@ enum status presence_confirm_current(void *context, struct error *error)
 {
     struct lane *lane = context;
     struct worker *worker = lane->worker;
-    if (lane->location.target.type != TARGET_FOLDER) {
+    if (!target_traits(&lane->location.target)->is_local) {
         return STATUS_OK;
     }
     struct state_search reported = {0}, after_head = {0};
@@ -235,7 +235,7 @@ enum status presence_confirm(struct lane *lane, bool is_in_doubt, struct error *
     uint64_t now_ms = clock_steady_ms();
     worker_lock(worker);
     struct look look = {.known = *presence};
-    bool is_confirmed = !is_in_doubt && lane->location.target.type != TARGET_FOLDER &&
+    bool is_confirmed = !is_in_doubt && !target_traits(&lane->location.target)->is_local &&
                         presence->version == lane->location_version &&
                         now_ms < presence->confirmed_ms + worker->view.lag_ms;
     bool is_needless = !worker_has_state(worker) || is_confirmed;

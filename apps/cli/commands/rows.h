@@ -2,6 +2,7 @@
 #pragma once
 
 #include "apps/cli/commands/options.def"
+#include "lib/delivery/spec/destinations.def"
 
 #define SECTION(title)    {.kind = COMMAND_SECTION, .name = (title)},
 #define GROUP(word, text) {.kind = COMMAND_GROUP, .name = (word), .summary = (text)},

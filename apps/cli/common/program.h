@@ -56,8 +56,7 @@ struct program {
             *columns_as;
         const char *backup, *backup_bucket, *backup_prefix;
         bool backup_all, no_ids, envelopes;
-        const char *s3, *folder, *http, *region, *authority; /* of a target */
-        const char *search, *splunk, *postgres, *redshift, *function, *user;
+        const char *region, *authority, *user; /* of a target */
         bool path_style;
     } delivery;
     struct {

@@ -269,27 +269,26 @@ int delivery_find_target(struct program *program, const char *name, struct targe
 }
 
 /* What the target's kind needs, and what would do nothing with it. NULL: all is well. */
-static const char *misfit(const struct spec *spec, enum target_type type)
+static const char *misfit(const struct spec *spec, const struct target_traits *traits)
 {
     if (spec->invokes) {
-        return type == TARGET_FUNCTION ? NULL
-                                       : "--invoke needs a target that was created with --function";
+        return traits->is_function ? NULL
+                                   : "--invoke needs a target that was created with --function";
     }
-    if (type == TARGET_ICEBERG) {
+    if (traits->is_catalog) {
         return spec->table[0] == '\0' ? "an Iceberg target needs --table NAMESPACE.TABLE"
                : spec->key_count > 0  ? "Iceberg tables are partitioned with --partition-by"
                                       : NULL;
     }
-    bool named = type == TARGET_SEARCH || target_is_database(type);
-    bool plain = type == TARGET_HTTP || type == TARGET_SEARCH || type == TARGET_SPLUNK;
-    return type == TARGET_FUNCTION
+    bool plain = !traits->has_objects && !traits->is_database;
+    return traits->is_function
                ? "a function cannot be the target: use --invoke, or --through to transform records"
-           : named && spec->table[0] == '\0' ? "the target needs --index or --table"
-           : !target_has_objects(type) && spec->key_count > 0
+           : traits->needs_table && spec->table[0] == '\0' ? "the target needs --index or --table"
+           : !traits->has_objects && spec->key_count > 0
                ? "--partition applies only to targets that store objects"
            : plain && spec->columns[0] != '\0'
                ? "--columns applies only to files and database tables"
-           : type == TARGET_REDSHIFT && spec->backup[0] == '\0'
+           : traits->stages_in_backup && spec->backup[0] == '\0'
                ? "Redshift loads files: --backup must name the S3 target that stages them"
                : NULL;
 }
@@ -302,7 +301,7 @@ static int check_store(struct program *program, const char *name, const struct t
     if (target_check_bucket(target, bucket, &why) != STATUS_OK) {
         return program_fail(program, WEIR_INVALID, "%s: %s", option, why.text);
     }
-    return target->type == TARGET_S3 && bucket[0] == '\0'
+    return target_traits(target)->has_buckets && bucket[0] == '\0'
                ? program_fail(program, WEIR_INVALID, "target %s is an object store: %s is required",
                               name, option)
                : EXIT_CODE_OK;
@@ -334,7 +333,7 @@ static void choose_evolution(const struct program *program, bool is_new, enum ta
                              struct spec *spec)
 {
     const char *columns = program->delivery.columns;
-    bool is_table = type == TARGET_ICEBERG || type == TARGET_POSTGRES;
+    bool is_table = target_types[type]->manages_table;
     spec->infers_columns =
         (columns != NULL ? strcmp(columns, "auto") == 0 : spec->infers_columns) &&
         (is_table || target_has_objects(type));
@@ -349,15 +348,15 @@ static int check_names(struct program *program, bool is_new, struct spec *spec)
     static struct target target, function;
     struct weir_error error;
     int code = delivery_find_target(program, spec->target, &target);
-    const char *wrong = code == EXIT_CODE_OK ? misfit(spec, target.type) : NULL;
+    const char *wrong = code == EXIT_CODE_OK ? misfit(spec, target_traits(&target)) : NULL;
     if (wrong != NULL) {
         return program_fail(program, WEIR_INVALID, "%s", wrong);
     }
     if (code == EXIT_CODE_OK && args_given(&program->args, "--time-format", 0) != NULL &&
-        spec->columns[0] == '\0' && target.type != TARGET_ICEBERG) {
+        spec->columns[0] == '\0' && !target_traits(&target)->is_catalog) {
         return program_fail(program, WEIR_INVALID, "--time-format needs --columns");
     }
-    if (is_new && target.type == TARGET_ICEBERG && program->compression == NULL) {
+    if (is_new && target_traits(&target)->is_catalog && program->compression == NULL) {
         spec->format = FORMAT_SNAPPY;
     }
     struct error why;
@@ -371,7 +370,7 @@ static int check_names(struct program *program, bool is_new, struct spec *spec)
     code = code == EXIT_CODE_OK ? check_backup(program, spec) : code;
     if (code == EXIT_CODE_OK && spec->function[0] != '\0') {
         code = delivery_find_target(program, spec->function, &function);
-        if (code == EXIT_CODE_OK && function.type != TARGET_FUNCTION) {
+        if (code == EXIT_CODE_OK && !target_traits(&function)->is_function) {
             return program_fail(program, WEIR_INVALID, "%s is not a function", spec->function);
         }
     }

@@ -60,13 +60,12 @@ static enum status take_keys(const char *region, struct target *out, struct erro
     return status;
 }
 
-static enum status take_store(const struct program *program, struct target *out,
+static enum status take_store(const struct program *program, const char *url, struct target *out,
                               struct error *error)
 {
     const char *region = program->delivery.region != NULL ? program->delivery.region : "us-east-1";
-    out->type = TARGET_S3;
     out->path_style = program->delivery.path_style;
-    enum status status = take_text(program->delivery.s3, "--s3", out->url, sizeof(out->url), error);
+    enum status status = take_text(url, "--s3", out->url, sizeof(out->url), error);
     if (status == STATUS_OK) {
         status = out->worker_credentials
                      ? take_text(region, "--region", out->region, sizeof(out->region), error)
@@ -76,10 +75,10 @@ static enum status take_store(const struct program *program, struct target *out,
 }
 
 /* Who we are to it: in the environment, so that no list of processes shows it. */
-static const char *secret_of(enum target_type type)
+static const char *secret_of(const struct target *target)
 {
     const char *own = getenv("WEIR_ENDPOINT_KEY");
-    return own != NULL || !target_is_database(type) ? own : getenv("PGPASSWORD");
+    return own != NULL || !target_traits(target)->is_database ? own : getenv("PGPASSWORD");
 }
 
 /* scheme://user:password@host/: as people have it, taken apart. */
@@ -111,11 +110,10 @@ static enum status take_login(struct target *out, struct error *error)
 }
 
 /* What takes records, and not objects. */
-static enum status take_endpoint(const struct program *program, enum target_type type,
-                                 const char *url, struct target *out, struct error *error)
+static enum status take_endpoint(const struct program *program, const char *url, struct target *out,
+                                 struct error *error)
 {
-    const char *user = program->delivery.user, *secret = secret_of(type);
-    out->type = type;
+    const char *user = program->delivery.user, *secret = secret_of(out);
     enum status status = take_text(url, "the address", out->url, sizeof(out->url), error);
     status = status == STATUS_OK ? take_login(out, error) : status;
     if (status == STATUS_OK && user != NULL) {
@@ -124,7 +122,8 @@ static enum status take_endpoint(const struct program *program, enum target_type
     if (status == STATUS_OK && secret != NULL) {
         status = take_text(secret, "WEIR_ENDPOINT_KEY", out->secret, sizeof(out->secret), error);
     }
-    if (status == STATUS_OK && type == TARGET_SEARCH && program->delivery.region != NULL) {
+    if (status == STATUS_OK && target_traits(out)->takes_api_keys &&
+        program->delivery.region != NULL) {
         status = take_keys(program->delivery.region, out, error);
     }
     return status == STATUS_OK ? read_authority(program->delivery.authority, out, error) : status;
@@ -167,8 +166,7 @@ static enum status take_options(const struct program *program, struct target *ou
 static enum status take_catalog(const struct program *program, const char *where,
                                 struct target *out, struct error *error)
 {
-    const char *secret = secret_of(TARGET_ICEBERG);
-    out->type = TARGET_ICEBERG;
+    const char *secret = secret_of(out);
     if (strstr(where, "://") == NULL) {
         return take_text(where, "--iceberg", out->path, sizeof(out->path), error);
     }
@@ -209,38 +207,33 @@ static enum status take_patterns(const struct program *program, struct target *o
 static enum status take_target(const struct program *program, struct target *out,
                                struct error *error)
 {
-    const struct program_delivery *given = &program->delivery;
-    const char *iceberg = values_text(&(struct values){.program = program}, "--iceberg");
-    const struct {
-        const char *url;
-        enum target_type type;
-    } all[] = {{given->folder, TARGET_FOLDER},     {given->s3, TARGET_S3},
-               {given->http, TARGET_HTTP},         {given->search, TARGET_SEARCH},
-               {given->splunk, TARGET_SPLUNK},     {given->postgres, TARGET_POSTGRES},
-               {given->redshift, TARGET_REDSHIFT}, {given->function, TARGET_FUNCTION},
-               {iceberg, TARGET_ICEBERG}};
-    size_t count = 0, which = 0;
-    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
-        count += all[i].url != NULL;
-        which = all[i].url != NULL ? i : which;
+    const struct values values = {.program = program};
+    const char *where = NULL;
+    size_t count = 0;
+    for (int type = 0; type < TARGET_TYPES; type++) {
+        char option[32];
+        (void)snprintf(option, sizeof(option), "--%s", target_type_words[type]);
+        if (values_text(&values, option) != NULL) {
+            where = values_text(&values, option);
+            out->type = (enum target_type)type;
+            count++;
+        }
     }
-    if (count != 1) {
-        return error_set(error, STATUS_INVALID,
-                         "a target is one of --folder, --s3, --search, --splunk, --postgres, "
-                         "--redshift, --iceberg, --http and --function");
+    if (count != 1 || where == NULL) {
+        return error_set(
+            error, STATUS_INVALID,
+            "a target is one of " DESTINATIONS(DESTINATION_OPTION_NAME) "and only one");
     }
-    enum target_type type = all[which].type;
-    out->worker_credentials =
-        values_text(&(struct values){.program = program}, "--worker-credentials") != NULL;
+    out->worker_credentials = values_text(&values, "--worker-credentials") != NULL;
     if (take_options(program, out, error) != STATUS_OK) {
         return STATUS_INVALID;
     }
-    enum status status =
-        type == TARGET_FOLDER
-            ? take_text(given->folder, "--folder", out->path, sizeof(out->path), error)
-        : type == TARGET_ICEBERG ? take_catalog(program, iceberg, out, error)
-        : type == TARGET_S3      ? take_store(program, out, error)
-                                 : take_endpoint(program, type, all[which].url, out, error);
+    const struct target_traits *traits = target_traits(out);
+    enum status status = traits->is_local
+                             ? take_text(where, "--folder", out->path, sizeof(out->path), error)
+                         : traits->is_catalog  ? take_catalog(program, where, out, error)
+                         : traits->has_buckets ? take_store(program, where, out, error)
+                                               : take_endpoint(program, where, out, error);
     status = status == STATUS_OK ? take_patterns(program, out, error) : status;
     status = status == STATUS_OK ? target_check(out, error) : status;
     return status == STATUS_OK ? target_check_usable(out, error) : status;
@@ -254,7 +247,7 @@ static bool has_secret(const struct target *target)
 static bool needs_no_secret(const struct target *target)
 {
     return target->worker_credentials ||
-           (target->type == TARGET_ICEBERG &&
+           (target_traits(target)->is_catalog &&
             (target->auth == TARGET_AUTH_NONE || target->auth == TARGET_AUTH_SIGV4));
 }
 
@@ -291,7 +284,7 @@ static int keep_protections(struct program *program, const char *name, struct ta
     struct weir_definitions *found = NULL;
     struct weir_error error;
     const struct values values = {.program = program};
-    if (target->type != TARGET_S3) {
+    if (!target_traits(target)->has_buckets) {
         return EXIT_CODE_OK;
     }
     if (weir_define(program->client, &options, program->timeout_ms, &found, &error) != WEIR_OK) {
@@ -326,7 +319,8 @@ static int check_catalog(struct program *program, const struct target *catalog,
                             "--store must be a directory or S3 target, and %s is not",
                             catalog->store);
     }
-    if (code == EXIT_CODE_OK && signs && (store.type != TARGET_S3 || target_is_confined(&store))) {
+    if (code == EXIT_CODE_OK && signs &&
+        (!target_traits(&store)->has_buckets || target_is_confined(&store))) {
         return program_fail(
             program, WEIR_INVALID,
             "--auth sigv4 signs with the credentials of --store, which must be an S3 target without --buckets");

@@ -154,7 +154,7 @@ static bool set_target(const struct dev *dev, struct weir_client *client, const 
                        .body = json.out.data,
                        .body_size = json.out.size,
                        .secrets = &secret,
-                       .secret_count = target->type == TARGET_S3}};
+                       .secret_count = target_traits(target)->has_buckets}};
     struct weir_error error;
     enum weir_status status = weir_define(client, &options, DEV_STEP_MS, NULL, &error);
     if (status == WEIR_EXISTS) {
@@ -169,7 +169,7 @@ static bool set_default_targets(const struct dev *dev, struct weir_client *clien
 {
     struct target target = {.type = dev->forward[0] != '\0' ? TARGET_S3 : TARGET_FOLDER,
                             .buckets = "*"};
-    if (target.type == TARGET_S3) {
+    if (target_traits(&target)->has_buckets) {
         (void)snprintf(target.url, sizeof(target.url), "http://%s", dev->forward);
         (void)snprintf(target.region, sizeof(target.region), "%s", dev->region);
         (void)snprintf(target.access_key, sizeof(target.access_key), "%s", dev->access_key);
@@ -184,7 +184,8 @@ static bool set_default_targets(const struct dev *dev, struct weir_client *clien
     struct target catalog = {.type = TARGET_ICEBERG};
     memcpy(catalog.path, target.path, sizeof(catalog.path));
     return set_target(dev, client, DEV_TARGET, &target) &&
-           (target.type == TARGET_S3 || set_target(dev, client, TARGET_DEV_CATALOG, &catalog));
+           (target_traits(&target)->has_buckets ||
+            set_target(dev, client, TARGET_DEV_CATALOG, &catalog));
 }
 
 static bool create_queue(struct weir_client *client, const char *name)

@@ -49,7 +49,7 @@ static bool has_dot_segment(const char *path)
 enum status storage_locate(const struct target *store, const char *uri,
                            char bucket[SPEC_BUCKET_BYTES], struct object *out, struct error *error)
 {
-    bool is_s3 = store->type == TARGET_S3;
+    bool is_s3 = target_traits(store)->has_buckets;
     const char *path = is_s3 ? path_in_s3(uri) : path_in_directory(uri, store->path);
     size_t length = path == NULL ? 0 : strcspn(path, "/");
     if (length == 0 || length >= SPEC_BUCKET_BYTES || path[length] != '/' ||

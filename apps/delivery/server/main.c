@@ -4,9 +4,9 @@
 
 #include <curl/curl.h>
 
-#include "apps/delivery/server/results.h"
-#include "apps/delivery/server/worker.h"
-#include "apps/delivery/sink/pool.h"
+#include "apps/delivery/database/pool.h"
+#include "apps/delivery/server/server.h"
+#include "apps/delivery/transfer/results.h"
 #include "apps/topics/server/topics.h"
 #include "lib/objects/credentials.h"
 #include "lib/objects/objects.h"

@@ -2,7 +2,9 @@
  * workers reckon alike. Whoever knows fewer of the others joins more than it need, never less. */
 #include <string.h>
 
-#include "apps/delivery/server/worker.h"
+#include "apps/delivery/function/function.h"
+#include "apps/delivery/running/running.h"
+#include "apps/delivery/server/server.h"
 
 enum {
     WORKERS_MIN = 2, /* of a delivery, and one more for each shard of its stream */

@@ -3,7 +3,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "apps/delivery/server/worker.h"
+#include "apps/delivery/destination/list.h"
+#include "apps/delivery/function/function.h"
+#include "apps/delivery/redrive/redrives.h"
+#include "apps/delivery/running/running.h"
+#include "apps/delivery/server/server.h"
 #include "base/clock.h"
 
 enum { REFUSED_AGAIN_MS = 2000 };
@@ -131,6 +135,7 @@ void deliveries_init(struct worker *worker, struct worker_process *process, uint
 {
     *worker = (struct worker){.process = process,
                               .client = process->client,
+                              .destinations = destination_list,
                               .memory = memory,
                               .lock = PTHREAD_MUTEX_INITIALIZER,
                               .streams_lock = PTHREAD_MUTEX_INITIALIZER,

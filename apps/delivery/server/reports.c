@@ -2,7 +2,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "apps/delivery/server/worker.h"
+#include "apps/delivery/redrive/redrives.h"
+#include "apps/delivery/running/running.h"
+#include "apps/delivery/server/server.h"
 #include "base/cleanup.h"
 
 enum { REPORT_MS = 2000 };

@@ -3,7 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "apps/delivery/server/worker.h"
+#include "apps/delivery/server/server.h"
+#include "apps/delivery/transfer/destination.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/random.h"
@@ -17,8 +18,6 @@ enum trial_depth {
     TRIAL_READ,    /* S3 servers are asked for an object that does not exist */
     TRIAL_WRITE,
 };
-
-#define READ_PROBE "read " /* before the delivery's name, which has no spaces */
 
 struct trying {
     struct worker *worker;
@@ -35,11 +34,18 @@ static enum status try_connection(const struct trying *t, const struct place *pl
                         error);
 }
 
-static enum status try_sink(const struct trying *t, const struct place *place, struct error *error)
+static enum status try_destination(const struct trying *t, const struct place *place,
+                                   struct error *error)
 {
-    return t->depth != TRIAL_WRITE && !target_is_database(place->target.type)
-               ? try_connection(t, place, error)
-               : sink_try(t->sink, &place->target, &t->plan->spec, &t->plan->columns, error);
+    const struct destination *destination = destination_of(t->worker, place);
+    const struct destination_trial trial = {.worker = t->worker,
+                                            .sink = t->sink,
+                                            .plan = t->plan,
+                                            .place = place,
+                                            .may_write = t->depth == TRIAL_WRITE};
+    return destination->try != NULL
+               ? destination->try(&trial, error)
+               : error_set(error, STATUS_INVALID, "the target %s takes no records", place->name);
 }
 
 static enum status try_read(const struct trying *t, const struct place *place,
@@ -87,7 +93,7 @@ static enum status try_policy(const struct trying *t, const struct target *store
 static enum status try_prefix(const struct trying *t, const struct place *place, bool is_backup,
                               enum spec_prefix which, struct error *error)
 {
-    if (t->depth == TRIAL_CONNECT && place->target.type != TARGET_FOLDER) {
+    if (t->depth == TRIAL_CONNECT && !target_traits(&place->target)->is_local) {
         return try_connection(t, place, error);
     }
     static const char body[] = "Temporary object of weirctl delivery test\n";
@@ -102,7 +108,7 @@ static enum status try_prefix(const struct trying *t, const struct place *place,
                                   .kms_key = is_backup ? spec->backup_kms_key : spec->kms_key,
                                   .key = buf_bytes(&name),
                                   .body = bytes_of(body, sizeof(body) - 1)};
-    if (place->target.type != TARGET_S3) {
+    if (!target_traits(&place->target)->has_buckets) {
         return objects_try(sink_objects(t->sink), &place->target, &object, error);
     }
     return t->depth == TRIAL_READ
@@ -118,8 +124,8 @@ static enum status try_backup(const struct trying *t, enum target_type main, str
         return error_set(error, STATUS_NOT_FOUND, "its backup target does not exist");
     }
     enum status status = spec_check_backup(spec, place->target.type, error);
-    if (status == STATUS_OK && main == TARGET_REDSHIFT) {
-        status = place->target.type == TARGET_S3
+    if (status == STATUS_OK && target_types[main]->stages_in_backup) {
+        status = target_traits(&place->target)->has_buckets
                      ? try_prefix(t, place, true, SPEC_PREFIX_DATA, error)
                      : error_set(error, STATUS_INVALID, "Redshift's backup must be an S3 target");
     }
@@ -140,7 +146,7 @@ static enum status try_function(const struct trying *t, struct error *error)
         place_find_bound(t->worker, false, spec->function, spec->function_name, error);
     enum status status = place == NULL
                              ? error_set(error, STATUS_NOT_FOUND, "its function does not exist")
-                             : try_sink(t, place, error);
+                             : try_destination(t, place, error);
     place_drop(place);
     return status;
 }
@@ -160,10 +166,8 @@ static enum status try_plan(const struct trying *t, struct error *error)
         status = try_prefix(t, place, false, SPEC_PREFIX_DATA, error);
         status =
             status == STATUS_OK ? try_prefix(t, place, false, SPEC_PREFIX_ERRORS, error) : status;
-    } else if (status == STATUS_OK && type == TARGET_ICEBERG) {
-        status = iceberg_try(t->worker, t->sink, t->plan, place, t->depth == TRIAL_WRITE, error);
     } else if (status == STATUS_OK) {
-        status = try_sink(t, place, error);
+        status = try_destination(t, place, error);
     }
     place_drop(place);
     status = status == STATUS_OK && spec->backup[0] != '\0' ? try_backup(t, type, error) : status;
@@ -199,23 +203,6 @@ bool trial_respond(void *worker, const struct weir_definition *request, struct b
                        : caveat.status != STATUS_OK ? caveat.text
                                                     : "ok";
     return buf_append(response, text, strlen(text)) == STATUS_OK;
-}
-
-void trial_suspect(const struct delivery *delivery, bool has_bucket)
-{
-    char resource[sizeof(READ_PROBE) + sizeof(delivery->name)];
-    (void)snprintf(resource, sizeof(resource), READ_PROBE "%s", delivery->name);
-    worker_suspect(delivery->worker->process, delivery->id, delivery->name);
-    if (has_bucket) {
-        worker_suspect(delivery->worker->process, delivery->id, resource);
-    }
-}
-
-void trial_note_response(const struct delivery *delivery, const struct sink *sink,
-                         bool is_transformation)
-{
-    (void)worker_note_response(delivery->worker->process, delivery->id, is_transformation,
-                               sink_http_status(sink));
 }
 
 enum status trial_probe(struct worker *worker, const char *resource, struct error *error)

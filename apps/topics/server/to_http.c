@@ -73,7 +73,7 @@ static enum status set_function(struct source *source, struct push_endpoint_opti
     function_name(options.url, name);
     struct target target;
     if (!topics->options.find_target(topics->options.context, name, &target) ||
-        target.type != TARGET_FUNCTION) {
+        !target_traits(&target)->is_function) {
         return error_set(
             error, STATUS_NOT_FOUND,
             "there is no function %s: weirctl delivery target create %s --function URL", name,

@@ -74,7 +74,7 @@ static bool check_target(struct call *call, enum step step, struct bytes body)
     if (target != NULL && target_parse(body, target, &error) == STATUS_OK) {
         status = step == TARGET ? spec_check_target(&call->spec, target->type, &error)
                                 : spec_check_backup(&call->spec, target->type, &error);
-        bool is_catalog = target->type == TARGET_ICEBERG;
+        bool is_catalog = target_traits(target)->is_catalog;
         if (step == TARGET && is_catalog != (call->kind == DESTINATION_ICEBERG)) {
             status = error_set(&error, STATUS_INVALID, "The target %.128s is %s Iceberg catalog.",
                                call->spec.target, is_catalog ? "an" : "not an");

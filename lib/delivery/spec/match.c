@@ -65,7 +65,7 @@ void target_consider(const struct target *target, const char *name, struct targe
 {
     bool is_named = strcmp(name, query.name) == 0;
     size_t rank = is_named ? RANK_OTHER_TYPE : RANK_NONE;
-    if (query.bucket == NULL && target->type == TARGET_FUNCTION) {
+    if (query.bucket == NULL && target_traits(target)->is_function) {
         rank = rank_function(target, is_named, query.name);
     } else if (query.bucket != NULL && target_has_objects(target->type)) {
         rank = rank_store(target, is_named, query);
@@ -137,7 +137,7 @@ enum status target_check_patterns(const struct target *target, struct error *err
 {
     const char *const lists[] = {target->roles, target->buckets, target->functions};
     for (size_t i = 0; i < sizeof(lists) / sizeof(*lists); i++) {
-        bool fits = lists[i] == target->functions ? target->type == TARGET_FUNCTION
+        bool fits = lists[i] == target->functions ? target_traits(target)->is_function
                                                   : target_has_objects(target->type);
         if (lists[i][0] != '\0' && !fits) {
             return error_set(

@@ -64,7 +64,7 @@ enum status sharing_check(const struct target *store, const char *url, struct er
 enum status sharing_check_list(const struct target *target, struct error *error)
 {
     const char *list = target->share_with;
-    if (list[0] != '\0' && target->type != TARGET_S3) {
+    if (list[0] != '\0' && !target_traits(target)->has_buckets) {
         return error_set(error, STATUS_INVALID, "--share-with is for an object store");
     }
     return strpbrk(list, "/*?@#% ") == NULL

@@ -9,8 +9,13 @@
 #include "lib/delivery/spec/match.h"
 #include "lib/delivery/spec/sharing.h"
 
-static const char *const type_words[] = {"folder",   "s3",       "http",     "search",  "splunk",
-                                         "postgres", "redshift", "function", "iceberg", NULL};
+#define X(NAME, word, value, help) #word,
+const char *const target_type_words[TARGET_TYPES + 1] = {DESTINATIONS(X) NULL};
+#undef X
+#define X(NAME, word, value, help) &word##_traits,
+const struct target_traits *const target_types[TARGET_TYPES] = {DESTINATIONS(X)};
+#undef X
+
 static const char *const auth_words[] = {"none", "bearer", "oauth2", "sigv4", NULL};
 static const char *const sse_words[] = {"none", "AES256", "aws:kms", "aws:kms:dsse", NULL};
 
@@ -24,7 +29,7 @@ const char *const target_token_parts[TARGET_TOKEN_PARTS] = {
     }
 
 static const struct field fields[] = {
-    {"type", FIELD_CHOICE, offsetof(struct target, type), 0, type_words},
+    {"type", FIELD_CHOICE, offsetof(struct target, type), 0, target_type_words},
     TEXT(path),
     TEXT(url),
     TEXT(region),
@@ -82,31 +87,7 @@ void target_choose_sse(const struct target *target, const char *own_key, const c
     *out_key = has_own_key ? own_key : target->sse_kms_key;
 }
 
-static bool is_location(const char *text)
-{
-    const char *path = strncmp(text, "s3://", 5) == 0     ? text + 4
-                       : strncmp(text, "file://", 7) == 0 ? text + 7
-                                                          : text;
-    return path[0] == '/' && path[1] != '\0' && strstr(path, "//") == NULL &&
-           strstr(path, "/.") == NULL && strpbrk(path, "?#%\\\r\n") == NULL;
-}
-
-enum status target_check_location(const struct target *catalog, const char *location,
-                                  struct error *error)
-{
-    size_t length = strlen(catalog->location);
-    length -= length > 0 && catalog->location[length - 1] == '/';
-    bool is_below = length > 0 && strncmp(location, catalog->location, length) == 0 &&
-                    (location[length] == '\0' || location[length] == '/');
-    return is_below && is_location(location)
-               ? STATUS_OK
-               : error_set(
-                     error, STATUS_INVALID,
-                     "WarehouseLocation must be at or below the --location of the catalog's target (%.120s)",
-                     length > 0 ? catalog->location : "it has none");
-}
-
-static enum status check_url(const char *url, bool may_have_path, struct error *error)
+enum status target_check_url(const char *url, bool may_have_path, struct error *error)
 {
     const char *host = strstr(url, "://");
     bool known = strncmp(url, "https://", 8) == 0 || strncmp(url, "http://", 7) == 0;
@@ -126,24 +107,18 @@ static enum status check_url(const char *url, bool may_have_path, struct error *
     return STATUS_OK;
 }
 
-/* postgresql://HOST[:PORT][,HOST...]/DATABASE[?sslmode=...]: who connects is said beside it. */
-static enum status check_database(const char *url, struct error *error)
+enum status target_check_endpoint(const struct target *target, struct error *error)
 {
-    const char *host = strstr(url, "://");
-    bool known = strncmp(url, "postgresql://", 13) == 0 || strncmp(url, "postgres://", 11) == 0;
-    const char *path = known ? strchr(host + 3, '/') : NULL;
-    if (path == NULL || path == host + 3 || path[1] == '\0' || strchr(url, '@') != NULL) {
-        return error_set(
-            error, STATUS_INVALID,
-            "a database's address must be postgresql://HOST:PORT/DATABASE, without a user, not '%s'",
-            url);
-    }
-    return STATUS_OK;
+    return target_check_url(target->url, true, error);
 }
 
-static bool is_http_url(const char *url)
+enum status target_check_directory(const struct target *target, struct error *error)
 {
-    return check_url(url, true, &(struct error){0}) == STATUS_OK && strpbrk(url, "?#") == NULL;
+    return target->path[0] == '/'
+               ? STATUS_OK
+               : error_set(error, STATUS_INVALID,
+                           "the directory must be an absolute path such as /srv/lake, not '%s'",
+                           target->path);
 }
 
 /* NULL: none. */
@@ -156,39 +131,19 @@ static const char *catalog_problem(const struct target *t)
     if (signs != (t->signing_name[0] != '\0')) {
         return "--auth sigv4 and --signing-name, such as glue or s3tables, need each other";
     }
-    if (t->type != TARGET_ICEBERG || t->url[0] == '\0') {
+    if (!target_traits(t)->is_catalog || t->url[0] == '\0') {
         return t->store[0] != '\0' || t->warehouse[0] != '\0' || t->location[0] != '\0' ||
                        t->auth != TARGET_AUTH_NONE
                    ? "--store, --warehouse, --location and --auth are for an Iceberg REST catalog"
                    : NULL;
     }
-    if (!is_http_url(t->url) || t->path[0] != '\0') {
-        return "a catalog's address must be https://HOST:PORT (or http://), with an optional path";
-    }
-    if (t->store[0] == '\0') {
-        return "a REST catalog needs --store, the S3 or directory target that has its tables' files";
-    }
-    if (t->location[0] != '\0' && !is_location(t->location)) {
-        return "--location must be s3://BUCKET/PREFIX, or an absolute path in a directory --store";
-    }
-    if (is_oauth != (t->access_key[0] != '\0')) {
-        return "--auth oauth2 and --user, the client ID, need each other";
-    }
-    if (t->oauth_url[0] != '\0' && !is_http_url(t->oauth_url)) {
-        return "--oauth-url must begin with https:// or http://, and have no query";
-    }
-    if (t->signing_name[strspn(t->signing_name, "abcdefghijklmnopqrstuvwxyz0123456789-")] != '\0') {
-        return "--signing-name is the name of a service, such as glue or s3tables";
-    }
-    return strcmp(t->role, signs ? t->store : "") != 0
-               ? "only a catalog's store signs its requests, with --auth sigv4"
-               : NULL;
+    return NULL;
 }
 
 /* NULL: none. */
 static const char *option_problem(const struct target *t)
 {
-    if (t->sse != TARGET_SSE_NONE && t->type != TARGET_S3) {
+    if (t->sse != TARGET_SSE_NONE && !target_traits(t)->has_buckets) {
         return "--sse is for an S3 target";
     }
     if (t->sse_kms_key[0] != '\0' && t->sse < TARGET_SSE_KMS) {
@@ -197,7 +152,7 @@ static const char *option_problem(const struct target *t)
     if (strpbrk(t->sse_kms_key, " \t\r\n") != NULL) {
         return "--sse-kms-key-id must be the ID, ARN or alias of a key";
     }
-    if (t->max_connections > (target_is_database(t->type) ? TARGET_CONNECTIONS_MAX : 0)) {
+    if (t->max_connections > (target_traits(t)->is_database ? TARGET_CONNECTIONS_MAX : 0)) {
         return "--max-connections is for a database, and is at most 1000";
     }
     return catalog_problem(t);
@@ -210,7 +165,7 @@ enum status target_check(const struct target *target, struct error *error)
         return STATUS_INVALID;
     }
     if (target->worker_credentials &&
-        (target->type != TARGET_S3 || target->access_key[0] != '\0')) {
+        (!target_traits(target)->has_buckets || target->access_key[0] != '\0')) {
         return error_set(error, STATUS_INVALID,
                          "worker credentials are only for an object store without an access key");
     }
@@ -218,30 +173,7 @@ enum status target_check(const struct target *target, struct error *error)
     if (problem != NULL) {
         return error_set(error, STATUS_INVALID, "%s", problem);
     }
-    if (target->type == TARGET_FOLDER ||
-        (target->type == TARGET_ICEBERG && target->url[0] == '\0')) {
-        return target->path[0] == '/'
-                   ? STATUS_OK
-                   : error_set(error, STATUS_INVALID,
-                               "the directory must be an absolute path such as /srv/lake, not '%s'",
-                               target->path);
-    }
-    if (target_is_database(target->type)) {
-        return target->access_key[0] != '\0'
-                   ? check_database(target->url, error)
-                   : error_set(error, STATUS_INVALID, "a database needs a user name");
-    }
-    if (target->type != TARGET_S3) {
-        return check_url(target->url, true, error);
-    }
-    if (target->region[0] == '\0') {
-        return error_set(error, STATUS_INVALID,
-                         "an object store needs a region, such as us-east-1");
-    }
-    if (target->access_key[0] == '\0' && !target->worker_credentials) {
-        return error_set(error, STATUS_INVALID, "an object store needs an access key");
-    }
-    return check_url(target->url, false, error);
+    return target_traits(target)->check(target, error);
 }
 
 void target_write(const struct target *target, struct json *json)

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/json.h"
+#include "lib/delivery/spec/destinations.def"
 
 #define TARGET_KIND "target"
 #define TARGET_OWN_KIND \
@@ -25,15 +26,10 @@ enum {
 };
 
 enum target_type {
-    TARGET_FOLDER,
-    TARGET_S3,
-    TARGET_HTTP,     /* by the protocol of Firehose's HTTP endpoints */
-    TARGET_SEARCH,   /* Elasticsearch, OpenSearch */
-    TARGET_SPLUNK,   /* its HTTP event collector */
-    TARGET_POSTGRES, /* PostgreSQL, or what speaks as it does */
-    TARGET_REDSHIFT,
-    TARGET_FUNCTION, /* records pass through it: it is asked as Firehose asks Lambda functions */
-    TARGET_ICEBERG,  /* a catalog of Apache Iceberg: REST at `url`, or else the directory `path` */
+#define X(NAME, word, value, help) TARGET_##NAME,
+    DESTINATIONS(X)
+#undef X
+        TARGET_TYPES
 };
 
 /* How requests to a REST catalog are authenticated. */
@@ -46,16 +42,6 @@ enum target_auth {
 
 /* The server-side encryption that a store is asked for. */
 enum target_sse { TARGET_SSE_NONE, TARGET_SSE_S3, TARGET_SSE_KMS, TARGET_SSE_KMS_DUAL };
-
-/* Whether it keeps objects under their names. */
-static inline bool target_has_objects(enum target_type type)
-{
-    return type == TARGET_FOLDER || type == TARGET_S3;
-}
-static inline bool target_is_database(enum target_type type)
-{
-    return type == TARGET_POSTGRES || type == TARGET_REDSHIFT;
-}
 
 struct target {
     enum target_type type;
@@ -93,6 +79,44 @@ struct target {
     char secret[TARGET_SECRET_BYTES], session_token[TARGET_TOKEN_BYTES];
 };
 
+struct spec;
+
+/* What a destination can do, and what its definitions must satisfy. Code outside a destination asks
+ * these, and does not compare types. */
+struct target_traits {
+    bool has_objects;      /* it keeps objects under their names; all others take records */
+    bool is_local;         /* those objects are files below `path` */
+    bool has_buckets;      /* they are in an S3 store, whose keys can also sign for other targets */
+    bool is_database;      /* it speaks PostgreSQL's protocol */
+    bool is_catalog;       /* it names tables whose files are elsewhere: REST at `url`, or `path` */
+    bool is_function;      /* it can be invoked, and can transform records */
+    bool needs_table;      /* a delivery must name a table or an index */
+    bool manages_table;    /* workers create and alter the table, and replace its rows by keys */
+    bool stages_in_backup; /* it loads files from the backup's store, and gets that store's keys */
+    bool takes_api_keys; /* requests carry SigV4 if it has a region, or a secret alone as ApiKey */
+
+    /* All return INVALID with a sentence, and only the first one must be set. */
+    enum status (*check)(const struct target *target, struct error *error); /* of stored ones too */
+    /* These two are for new definitions, as in usable.h. */
+    enum status (*check_usable)(const struct target *target, struct error *error);
+    enum status (*check_spec)(const struct spec *spec, struct error *error);
+};
+
+#define X(NAME, word, value, help) extern const struct target_traits word##_traits;
+DESTINATIONS(X)
+#undef X
+extern const struct target_traits *const target_types[TARGET_TYPES];
+extern const char *const target_type_words[TARGET_TYPES + 1]; /* ends with NULL */
+
+static inline const struct target_traits *target_traits(const struct target *target)
+{
+    return target_types[target->type];
+}
+static inline bool target_has_objects(enum target_type type)
+{
+    return target_types[type]->has_objects;
+}
+
 /* The names of the definition's secrets that hold the parts of the session token, in order. */
 extern const char *const target_token_parts[TARGET_TOKEN_PARTS];
 
@@ -116,6 +140,12 @@ static inline uint32_t target_max_connections(const struct target *target)
  * INVALID with a sentence. */
 NODISCARD enum status target_check_location(const struct target *catalog, const char *location,
                                             struct error *error);
+
+/* For target_traits.check: an address with http or https, the same with an optional path, and an
+ * absolute `path`. */
+NODISCARD enum status target_check_url(const char *url, bool may_have_path, struct error *error);
+NODISCARD enum status target_check_endpoint(const struct target *target, struct error *error);
+NODISCARD enum status target_check_directory(const struct target *target, struct error *error);
 
 /* INVALID with a sentence. */
 NODISCARD enum status target_check(const struct target *target, struct error *error);

@@ -7,7 +7,7 @@
 #include "lib/delivery/spec/expression.h"
 #include "lib/record/columns.h"
 
-enum { FILE_NAME_MAX = 255, INDEX_NAME_MAX = 255 };
+enum { FILE_NAME_MAX = 255 };
 
 static const char *const prefix_names[] = {"prefix", "error prefix", "backup prefix"};
 
@@ -140,8 +140,8 @@ bool spec_has_week_year(const struct spec *spec)
 
 /* ---- with its targets ---- */
 
-static enum status check_folder(const struct spec *spec, enum spec_prefix which, const char *target,
-                                const char *kms_key, struct error *error)
+enum status spec_check_folder(const struct spec *spec, enum spec_prefix which, const char *target,
+                              const char *kms_key, struct error *error)
 {
     if (kms_key[0] != '\0') {
         return error_set(
@@ -150,50 +150,6 @@ static enum status check_folder(const struct spec *spec, enum spec_prefix which,
     }
     enum status status = check_name(spec, which, true, error);
     return status == STATUS_OK ? check_name(spec, SPEC_PREFIX_ERRORS, true, error) : status;
-}
-
-static enum status check_index(const char *index, struct error *error)
-{
-    bool is_date_math = index[0] == '<'; /* <logs-{now/d}>, which the service evaluates */
-    bool good = strpbrk(index, "ABCDEFGHIJKLMNOPQRSTUVWXYZ\\/*?\"<>| ,#") == NULL &&
-                strspn(index, "_-+") == 0 && strlen(index) <= INDEX_NAME_MAX;
-    return good || is_date_math
-               ? STATUS_OK
-               : error_set(
-                     error, STATUS_INVALID,
-                     "'%.80s' is not a valid index name: it must not contain capitals, spaces or \\/*?\"<>|,#, or begin with _, - or +",
-                     index);
-}
-
-/* The parts of the name become parts of paths and URLs. */
-static bool is_table_name(const char *name)
-{
-    static const char allowed[] =
-        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.";
-    const char *last = strrchr(name, '.');
-    return last != NULL && last[1] != '\0' && name[0] != '.' && strstr(name, "..") == NULL &&
-           name[strspn(name, allowed)] == '\0';
-}
-
-static enum status check_iceberg(const struct spec *spec, struct error *error)
-{
-    if (!is_table_name(spec->table)) {
-        return error_set(
-            error, STATUS_INVALID,
-            "an Iceberg table's name is NAMESPACE.TABLE, of letters, digits, _ and -, not '%.80s'",
-            spec->table);
-    }
-    if (spec->bucket[0] != '\0' || spec->prefix[0] != '\0') {
-        return error_set(
-            error, STATUS_INVALID,
-            "the catalog decides where an Iceberg table's files are: --bucket and --prefix do not apply");
-    }
-    return spec->file != SPEC_PARQUET || spec->format == FORMAT_ZIP ||
-                   spec->format == FORMAT_HADOOP_SNAPPY
-               ? error_set(
-                     error, STATUS_INVALID,
-                     "Iceberg tables are written as Parquet, compressed with snappy, zstd, gzip or none")
-               : STATUS_OK;
 }
 
 enum status spec_find_key_columns(const struct spec *spec, const struct columns *columns,
@@ -214,40 +170,20 @@ enum status spec_find_key_columns(const struct spec *spec, const struct columns 
     return STATUS_OK;
 }
 
-static enum status check_postgres_keys(const struct spec *spec, struct error *error)
-{
-    AUTO(columns_release) struct columns columns = {0};
-    bool is_key[COLUMNS_MAX];
-    enum status status = spec->columns[0] != '\0' ? spec_columns(spec, &columns, error) : STATUS_OK;
-    return status == STATUS_OK ? spec_find_key_columns(spec, &columns, is_key, error) : status;
-}
-
 enum status spec_check_target(const struct spec *spec, enum target_type type, struct error *error)
 {
-    if (type == TARGET_ICEBERG) {
-        return check_iceberg(spec, error);
-    }
-    if (spec->partition_by[0] != '\0' || (spec->no_create && type != TARGET_POSTGRES)) {
+    const struct target_traits *traits = target_types[type];
+    if ((spec->partition_by[0] != '\0' && !traits->is_catalog) ||
+        (spec->no_create && !traits->manages_table)) {
         return error_set(
             error, STATUS_INVALID,
             "--partition-by and --no-create apply only to Iceberg tables, the latter also to PostgreSQL");
     }
-    if (spec->unique_keys[0] != '\0' && type != TARGET_POSTGRES) {
+    if (spec->unique_keys[0] != '\0' && !traits->manages_table) {
         return error_set(error, STATUS_INVALID,
                          "--unique-keys applies only to PostgreSQL and Iceberg tables");
     }
-    if (spec->unique_keys[0] != '\0') {
-        return check_postgres_keys(spec, error);
-    }
-    if (type == TARGET_FOLDER && spec->storage_class[0] != '\0') {
-        return error_set(error, STATUS_INVALID,
-                         "the target %s is a directory, which has no storage class %s",
-                         spec->target, spec->storage_class);
-    }
-    if (type == TARGET_FOLDER) {
-        return check_folder(spec, SPEC_PREFIX_DATA, spec->target, spec->kms_key, error);
-    }
-    return type == TARGET_SEARCH ? check_index(spec->table, error) : STATUS_OK;
+    return traits->check_spec != NULL ? traits->check_spec(spec, error) : STATUS_OK;
 }
 
 enum status spec_check_backup(const struct spec *spec, enum target_type type, struct error *error)
@@ -257,75 +193,12 @@ enum status spec_check_backup(const struct spec *spec, enum target_type type, st
                          "a backup must be a directory or an S3 target, and %s is neither",
                          spec->backup);
     }
-    return type == TARGET_FOLDER
-               ? check_folder(spec, SPEC_PREFIX_BACKUP, spec->backup, spec->backup_kms_key, error)
-               : STATUS_OK;
+    return target_types[type]->is_local ? spec_check_folder(spec, SPEC_PREFIX_BACKUP, spec->backup,
+                                                            spec->backup_kms_key, error)
+                                        : STATUS_OK;
 }
 
 /* ---- targets ---- */
-
-static bool is_among(struct bytes word, const char *const *words)
-{
-    while (*words != NULL && !bytes_equal(word, bytes_of_string(*words))) {
-        words++;
-    }
-    return *words != NULL;
-}
-
-static enum status check_parameter(struct bytes name, struct bytes value, struct error *error)
-{
-    static const char *const modes[] = {"disable",   "allow",       "prefer", "require",
-                                        "verify-ca", "verify-full", NULL};
-    static const char *const sessions[] = {"any", "read-write", "primary", NULL};
-    static const char *const bindings[] = {"disable", "prefer", "require", NULL};
-    static const char *const others[] = {"host", "port", "dbname", NULL};
-    if (bytes_equal(name, bytes_of_string("sslmode"))) {
-        return is_among(value, modes)
-                   ? STATUS_OK
-                   : error_set(error, STATUS_INVALID,
-                               "sslmode is disable, allow, prefer, require, verify-ca or "
-                               "verify-full");
-    }
-    if (bytes_equal(name, bytes_of_string("target_session_attrs"))) {
-        return is_among(value, sessions)
-                   ? STATUS_OK
-                   : error_set(error, STATUS_INVALID,
-                               "target_session_attrs is any, read-write or primary");
-    }
-    if (bytes_equal(name, bytes_of_string("channel_binding"))) {
-        return is_among(value, bindings)
-                   ? STATUS_OK
-                   : error_set(error, STATUS_INVALID,
-                               "channel_binding is disable, prefer or require");
-    }
-    if (bytes_equal(name, bytes_of_string("options"))) {
-        return memchr(value.data, '=', value.size) == NULL &&
-                       memchr(value.data, ' ', value.size) == NULL
-                   ? STATUS_OK
-                   : error_set(
-                         error, STATUS_INVALID,
-                         "options must be percent-encoded, as in options=-csearch_path%%3Dsales");
-    }
-    return is_among(name, others)
-               ? STATUS_OK
-               : error_set(error, STATUS_INVALID,
-                           "a database's address may have the parameters sslmode, "
-                           "channel_binding, options and target_session_attrs, not '%.*s'",
-                           (int)name.size, (const char *)name.data);
-}
-
-static enum status check_parameters(const char *url, struct error *error)
-{
-    enum status status = STATUS_OK;
-    const char *at = url + strcspn(url, "?");
-    while (status == STATUS_OK && at[0] != '\0' && at[1] != '\0') {
-        at++;
-        size_t name = strcspn(at, "=&"), all = strcspn(at, "&"), value = name + (name < all);
-        status = check_parameter(bytes_of(at, name), bytes_of(at + value, all - value), error);
-        at += all;
-    }
-    return status;
-}
 
 static bool has_controls(const char *text)
 {
@@ -337,8 +210,8 @@ static bool has_controls(const char *text)
 
 enum status target_check_usable(const struct target *target, struct error *error)
 {
-    if (target_is_database(target->type)) {
-        return check_parameters(target->url, error);
+    if (target_traits(target)->check_usable != NULL) {
+        return target_traits(target)->check_usable(target, error);
     }
     const char *bad = has_controls(target->secret)          ? "key, token or password"
                       : has_controls(target->access_key)    ? "access key ID or user name"

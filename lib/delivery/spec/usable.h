@@ -32,6 +32,11 @@ NODISCARD enum status target_check_usable(const struct target *target, struct er
 
 enum spec_prefix { SPEC_PREFIX_DATA, SPEC_PREFIX_ERRORS, SPEC_PREFIX_BACKUP };
 
+/* The objects under that prefix, and the errors, can be files of the directory `target`. */
+NODISCARD enum status spec_check_folder(const struct spec *spec, enum spec_prefix which,
+                                        const char *target, const char *kms_key,
+                                        struct error *error);
+
 /* Appends a name such as an object under that prefix could have, with `label` in the place of the
  * delivery's name and of each partition key's value. `number` makes it unique. As name_write(). */
 NODISCARD enum status spec_sample_name(const struct spec *spec, enum spec_prefix which,

@@ -1,5 +1,6 @@
 /* Reconciling with controllers that the test plays: they know one target, and nothing changes. */
-#include "apps/delivery/server/worker.h"
+#include "apps/delivery/running/running.h"
+#include "apps/delivery/server/server.h"
 #include "tests/support/test.h"
 
 enum { POLLS = 4, REVISION = 7 };

@@ -1,0 +1,177 @@
+#include "apps/delivery/destination/iceberg/sample.h"
+
+#include "apps/delivery/function/function.h"
+#include "base/cleanup.h"
+#include "base/clock.h"
+#include "base/trace.h"
+#include "lib/record/change.h"
+#include "lib/record/evolve.h"
+
+enum { SAMPLE_BYTES = 64 * 1024 * 1024, SAMPLE_MS = 15000, TRIAL_SAMPLE_MS = 2000 };
+
+struct sample {
+    struct worker *worker;
+    const struct plan *plan;
+    const atomic_bool *stop;
+    struct infer *infer;
+    struct buf schemas; /* as in struct bundle */
+    struct weir_reader_options from;
+    uint64_t until_ms; /* steady */
+    bool failed;       /* out of memory */
+};
+
+bool sample_skips(const struct spec *spec, struct bytes record)
+{
+    return record_is_blank(record) || (spec->unique_keys[0] != '\0' && change_is_deletion(record));
+}
+
+static void sample_group(struct sample *sample, const struct group *group)
+{
+    struct group_reader in = group_reader_at(group, 0);
+    struct bytes record;
+    while (!sample->failed && group_next(&in, &record) != NULL) {
+        sample->failed = !sample_skips(&sample->plan->spec, record) &&
+                         infer_add(sample->infer, record) != STATUS_OK;
+    }
+}
+
+/* Returns the size of its rows. */
+static uint64_t sample_record(struct sample *sample, const struct weir_read_record *record)
+{
+    AUTO(bundle_release) struct bundle bundle = {.schemas = sample->schemas};
+    const struct plan *plan = sample->plan;
+    const struct item item = {.arrival_ms = record->position.arrival_ms};
+    uint64_t bytes = 0;
+    sample->failed |=
+        plan_wants_record(plan, record) &&
+        record_add(&plan->spec, &plan->columns, bytes_of(record->data, record->data_size),
+                   bytes_of(record->key, record->key_size), &item, &bundle) != STATUS_OK;
+    sample->schemas = bundle.schemas;
+    bundle.schemas = (struct buf){0};
+    for (size_t i = 0; i < bundle.count; i++) {
+        if (group_is_in(&bundle.groups[i], WINDOW_DATA)) {
+            sample_group(sample, &bundle.groups[i]);
+            bytes += bundle.groups[i].data.size;
+        }
+    }
+    return bytes;
+}
+
+static bool sample_goes_on(const struct sample *sample)
+{
+    return !sample->failed && !atomic_load(sample->stop) && clock_steady_ms() < sample->until_ms;
+}
+
+static enum weir_status sample_shard(struct sample *sample, uint32_t shard, uint64_t bytes_max,
+                                     struct weir_error *error)
+{
+    struct weir_reader *reader = NULL;
+    uint64_t bytes = 0;
+    enum weir_status status =
+        weir_reader_open(sample->worker->client, sample->plan->spec.source, shard, &sample->from,
+                         WORKER_CALL_MS, &reader, error);
+    for (bool more = status == WEIR_OK; more && bytes < bytes_max && sample_goes_on(sample);) {
+        struct weir_records *records = NULL;
+        status = weir_reader_get(reader, WORKER_CALL_MS, &records, error);
+        more = status == WEIR_OK && records->count > 0 && !records->at_tip;
+        for (size_t i = 0; status == WEIR_OK && i < records->count && bytes < bytes_max; i++) {
+            bytes += sample_record(sample, &records->records[i]);
+        }
+        weir_records_free(records);
+    }
+    weir_reader_close(reader);
+    return status;
+}
+
+static enum status sample_stream(struct sample *sample, struct error *why)
+{
+    struct weir_stream *stream = NULL;
+    struct weir_error error = {0};
+    bool is_described = weir_stream_describe(sample->worker->client, sample->plan->spec.source,
+                                             false, WORKER_CALL_MS, &stream, &error) == WEIR_OK;
+    bool is_whole = is_described;
+    for (uint32_t i = 0; is_described && i < stream->shard_count && sample_goes_on(sample); i++) {
+        const char *state = stream->shards[i].state;
+        if (strcmp(state, "DELETED") != 0 && strcmp(state, "WAITING") != 0) {
+            is_whole &= sample_shard(sample, stream->shards[i].number,
+                                     SAMPLE_BYTES / stream->shard_count, &error) == WEIR_OK;
+        }
+    }
+    weir_stream_free(stream);
+    if (atomic_load(sample->stop)) {
+        return error_set(why, STATUS_CANCELLED, "the shard's lease has ended");
+    }
+    if (!is_whole && status_is_retryable((enum status)error.status)) {
+        return error_set(why, STATUS_UNAVAILABLE,
+                         "cannot sample the stream for the new table's columns: %s", error.text);
+    }
+    if (!is_whole) {
+        trace(TRACE_WARNING, "delivery", "%s gets its columns from fewer records: %s",
+              sample->plan->spec.table, error.text);
+    }
+    return STATUS_OK;
+}
+
+static void sample_release(struct sample *sample)
+{
+    infer_free(sample->infer);
+    buf_release(&sample->schemas);
+}
+
+/* `group` may be NULL. */
+static enum status take_sample(struct sample *sample, const struct group *group,
+                               struct columns *out, struct error *error)
+{
+    const struct spec *spec = &sample->plan->spec;
+    AUTO(evolution_release) struct evolution e = {.columns = out};
+    enum status status = STATUS_OK;
+    sample->from.confirm_tip = sample->from.deaggregate = sample->from.uncounted = true;
+    sample->infer = infer_new();
+    sample->failed = sample->infer == NULL || (group != NULL && group->schemas.size > 0 &&
+                                               buf_append(&sample->schemas, group->schemas.data,
+                                                          group->schemas.size) != STATUS_OK);
+    if (group != NULL) {
+        sample_group(sample, group);
+    }
+    if (!sample->failed && (group == NULL || infer_counts(sample->infer).objects > 0) &&
+        spec->function[0] == '\0' && !spec->has_expressions) {
+        status = sample_stream(sample, error);
+    }
+    const struct evolve_sample taken = {.values = sample->infer,
+                                        .schemas = buf_bytes(&sample->schemas),
+                                        .has_keys = spec->unique_keys[0] != '\0',
+                                        .has_deletions = spec->input == INPUT_DEBEZIUM &&
+                                                         spec->function[0] == '\0'};
+    if (sample->failed || evolution_take_sample(&e, &taken) != STATUS_OK) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    return status != STATUS_OK || e.changes == 0
+               ? status
+               : columns_parse((const char *)e.text.data, out, error);
+}
+
+enum status sample_columns(const struct sending *s, const struct group *group, struct columns *out,
+                           struct error *error)
+{
+    bool delivers_all =
+        s->plan->spec.from == SPEC_TRIM_HORIZON && s->transfer->parcel.origin.offset == 0;
+    AUTO(sample_release)
+    struct sample sample = {.worker = s->transfer->worker,
+                            .plan = s->plan,
+                            .stop = s->transfer->stop,
+                            .from = {.from = delivers_all ? WEIR_TRIM_HORIZON : WEIR_AT_TIMESTAMP,
+                                     .timestamp_ms = delivers_all ? 0 : group->first_ms},
+                            .until_ms = clock_steady_ms() + SAMPLE_MS};
+    return take_sample(&sample, group, out, error);
+}
+
+void sample_for_trial(struct worker *worker, const struct plan *plan, struct columns *out)
+{
+    AUTO(sample_release)
+    struct sample sample = {.worker = worker,
+                            .plan = plan,
+                            .stop = &worker->is_stopping,
+                            .from = {.from = WEIR_TRIM_HORIZON},
+                            .until_ms = clock_steady_ms() + TRIAL_SAMPLE_MS};
+    status_ignore(take_sample(&sample, NULL, out, &(struct error){0}), "the trial checks less");
+}

@@ -1,0 +1,14 @@
+/* The redrives of a worker. Only the thread that follows the definitions calls these. */
+#pragma once
+
+#include "apps/delivery/context/worker.h"
+
+/* Begins what `weirctl delivery redrive` asks of this worker, and ends what it asks no more. False:
+ * the definitions could not be read. */
+bool redrives_look(struct worker *worker);
+/* Of one of worker.redrives; returns the id of the definition that asked for it. Possible repeats also
+ * become a warning of its delivery. */
+uint64_t redrive_report(struct list *node, struct json *out);
+/* The same warning for worker.past_redrives. Frees those that have ended. */
+void redrives_check_past(struct worker *worker);
+void redrives_end(struct worker *worker);

@@ -1,0 +1,140 @@
+/* Notes what makes a table differ from its source although nobody chose that. It goes to the controllers
+ * with the window's counts, and stays a finding until it is acknowledged. */
+#include <stdio.h>
+#include <string.h>
+
+#include "apps/delivery/transfer/transfer.h"
+#include "base/cleanup.h"
+#include "base/text.h"
+#include "lib/record/debezium.h"
+#include "lib/record/names.h"
+#include "lib/record/scan.h"
+
+enum { KEY_VALUE_BYTES = 48, KEY_TEXT_BYTES = 110 };
+
+/* With the transfer's lock. */
+static void note_arrival(struct transfer *t, const struct group *group)
+{
+    uint64_t *since_ms = &t->flaws.since_ms;
+    *since_ms = *since_ms == 0 || group->first_ms < *since_ms ? group->first_ms : *since_ms;
+}
+
+static bool is_declared(const struct columns *columns, const char *path)
+{
+    for (size_t i = 1; i < columns->total; i++) {
+        if (names_match(columns->all[i]->path, bytes_of_string(path))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void transfer_note_dropped(const struct sending *s, const struct group *group,
+                           const struct unmatched *unmatched, enum remedy remedy)
+{
+    struct transfer *t = s->transfer;
+    (void)pthread_mutex_lock(&t->lock);
+    for (size_t i = 0; i < unmatched->count && remedy != REMEDY_NONE; i++) {
+        const struct unmatched_name *one = &unmatched->names[i];
+        if (remedy != REMEDY_APPLY || is_declared(&s->plan->columns, one->name)) {
+            unmatched_add(&t->flaws.dropped, (struct bytes){0}, bytes_of_string(one->name),
+                          one->count);
+            t->flaws.remedy = remedy;
+            note_arrival(t, group);
+        }
+    }
+    t->flaws.dropped.others +=
+        remedy != REMEDY_NONE && remedy != REMEDY_APPLY ? unmatched->others : 0;
+    (void)pthread_mutex_unlock(&t->lock);
+}
+
+/* "id = 7, region = "eu"", as far as the record has them. */
+static void write_key(const struct spec *spec, struct bytes record, char out[KEY_TEXT_BYTES])
+{
+    struct bytes keys[SPEC_UNIQUE_KEYS_MAX], row = debezium_row(record), value;
+    row = row.size > 0 ? row : debezium_flattened(record);
+    struct json_reader json = scan_of(row.size > 0 ? row : scan_trimmed(record), NULL);
+    struct scan_string name;
+    size_t count = spec_unique_keys(spec, keys);
+    out[0] = '\0';
+    for (bool more = json_take(&json, '{');
+         more && scan_name(&json, &name) && scan_value(&json, &value);
+         more = json_take(&json, ',')) {
+        for (size_t i = 0; i < count; i++) {
+            size_t size = strlen(out);
+            struct bytes shown = utf8_cut(value, KEY_VALUE_BYTES);
+            if (names_match(name.raw, keys[i])) {
+                (void)snprintf(out + size, KEY_TEXT_BYTES - size, "%s%.*s = %.*s",
+                               size > 0 ? ", " : "", (int)keys[i].size, (const char *)keys[i].data,
+                               (int)shown.size, (const char *)shown.data);
+            }
+        }
+    }
+    out[utf8_valid(bytes_of_string(out))] = '\0';
+}
+
+void transfer_note_rejected(struct transfer *t, const struct group *group,
+                            const struct failure *first)
+{
+    char key[KEY_TEXT_BYTES] = "", text[2 * FLOW_REASON_BYTES];
+    if (t->plan->spec.unique_keys[0] == '\0') {
+        return;
+    }
+    if (first != NULL && first->record.size > 0) {
+        write_key(&t->plan->spec, first->record, key);
+    }
+    (void)snprintf(text, sizeof(text), "%s: %s", key[0] != '\0' ? key : "its key is unknown",
+                   first != NULL ? first->text : "the backup has the record");
+    (void)pthread_mutex_lock(&t->lock);
+    flow_reason_copy(t->flaws.change, text);
+    note_arrival(t, group);
+    (void)pthread_mutex_unlock(&t->lock);
+}
+
+static void write_remedy(const struct transfer *t, char out[FLOW_REASON_BYTES])
+{
+    static const struct {
+        const char *before, *after; /* the delivery's name; NULL: it has none */
+    } texts[] = {
+        [REMEDY_NONE] = {"", NULL},
+        [REMEDY_DECLARE] =
+            {"it has the most columns, or these names cannot be columns: choose them with weirctl delivery update ",
+             " --columns"},
+        [REMEDY_INFER] = {"let the table gain columns with weirctl delivery update ",
+                          " --columns auto"},
+        [REMEDY_APPLY] =
+            {"add the declared columns to the table by repeating weirctl delivery update ",
+             " --columns"},
+        [REMEDY_PROPERTY] = {"set the table's property " CATALOG_EVOLVE_PROPERTY " to true", NULL},
+        [REMEDY_ENABLE] = {"enable SchemaEvolutionConfiguration with UpdateDestination", NULL},
+        [REMEDY_ALTER] =
+            {"add the columns with ALTER TABLE, or leave them out with weirctl delivery update ",
+             " --columns"},
+        [REMEDY_ALTER_AND_DECLARE] =
+            {"add the columns with ALTER TABLE, and list all with weirctl delivery update ",
+             " --columns"},
+    };
+    const char *after = texts[t->flaws.remedy].after;
+    (void)snprintf(out, FLOW_REASON_BYTES, "%s%s%s", texts[t->flaws.remedy].before,
+                   after != NULL ? t->parcel.delivery : "", after != NULL ? after : "");
+}
+
+void transfer_write_flaws(struct transfer *t, uint64_t rejected, struct flow_flaws *out)
+{
+    struct unmatched *dropped = &t->flaws.dropped;
+    char names[2 * FLOW_REASON_BYTES] = "";
+    enum { NAMES_SHOWN = 5 };
+    unmatched_sort(dropped);
+    for (size_t i = 0; i < dropped->count && i <= NAMES_SHOWN; i++) {
+        size_t size = strlen(names);
+        (void)snprintf(names + size, sizeof(names) - size, "%s%s", i > 0 ? ", " : "",
+                       i < NAMES_SHOWN ? dropped->names[i].name : "and others");
+    }
+    *out = (struct flow_flaws){.dropped_values = unmatched_total(dropped),
+                               .rejected_changes = t->flaws.change[0] != '\0' ? rejected : 0,
+                               .since_unix_ms = t->flaws.since_ms,
+                               .has_keys = t->plan->spec.unique_keys[0] != '\0'};
+    flow_reason_copy(out->dropped_fields, names);
+    flow_reason_copy(out->rejected_change, t->flaws.change);
+    write_remedy(t, out->remedy);
+}

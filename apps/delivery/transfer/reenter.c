@@ -1,0 +1,213 @@
+/* Records that one version of a definition has processed enter another. The steps are unpacking,
+ * splitting or the input format, the function, and sorting by partition keys. What a step has done to a record is neither
+ * undone nor done twice. */
+#include <stdio.h>
+#include <string.h>
+
+#include "apps/delivery/format/format.h"
+#include "apps/delivery/record/record.h"
+#include "apps/delivery/record/route.h"
+#include "apps/delivery/transfer/transfer.h"
+#include "base/cleanup.h"
+
+/* How far a record has come. */
+enum stage { STAGE_RAW, STAGE_UNPACKED, STAGE_OBJECT, STAGE_PASSED, STAGE_ROUTED };
+
+struct entering {
+    struct transfer *transfer;
+    const struct reentry *from;
+    struct spec *spec; /* the transfer's, without the steps that the present record has behind it */
+    bool takes_passed; /* those from STAGE_PASSED on enter now; else all others */
+    bool keeps_errors; /* they stay errors */
+};
+
+static bool begins_with(const char *text, const char *beginning)
+{
+    return strncmp(text, beginning, strlen(beginning)) == 0;
+}
+
+/* Of a record that has failed with this code; "": of one that is sorted into its object. */
+static enum stage stage_of(const struct spec *old, const char *code)
+{
+    if (begins_with(code, "Decompression.") || begins_with(code, "CloudWatchLogProcessing.")) {
+        return STAGE_RAW;
+    }
+    bool is_read = strcmp(code, INPUT_FORMAT_ERROR) != 0;
+    if (is_read && old->function[0] != '\0' && !begins_with(code, "RecordDeAggregation.") &&
+        !begins_with(code, "Lambda.")) {
+        bool needs_route =
+            strcmp(code, ROUTE_FAILED) == 0 || begins_with(code, "DynamicPartitioning.");
+        return old->routes && !needs_route ? STAGE_ROUTED : STAGE_PASSED;
+    }
+    if (is_read && old->input != INPUT_RAW) {
+        return STAGE_OBJECT;
+    }
+    return old->unpack == SPEC_UNPACK_NOTHING ? STAGE_RAW : STAGE_UNPACKED;
+}
+
+/* Its operation is in its data by now. The function might drop its own output, so it is not asked. */
+static enum status enter_routed(const struct entering *e, struct bytes record,
+                                const struct item *item)
+{
+    static const struct record_keys none;
+    e->spec->key_count = 0;
+    enum status status = record_add_passed(e->spec, record, item, &none, e->transfer->bundle);
+    e->spec->key_count = e->transfer->plan->spec.key_count;
+    return status;
+}
+
+static enum status enter(const struct entering *e, enum stage stage, struct bytes record,
+                         struct bytes partition_key, const struct item *item)
+{
+    AUTO(buf_release) struct buf packed = {0};
+    enum spec_unpack wanted = e->transfer->plan->spec.unpack;
+    if ((stage >= STAGE_PASSED) != e->takes_passed) {
+        return STATUS_OK;
+    }
+    if (stage == STAGE_ROUTED) {
+        return enter_routed(e, record, item);
+    }
+    enum input_format input = e->transfer->plan->spec.input;
+    bool is_event =
+        stage == STAGE_OBJECT && e->from->spec->input == INPUT_JSON && input == INPUT_DEBEZIUM;
+    e->spec->input = stage < STAGE_OBJECT || is_event ? input : INPUT_RAW;
+    e->spec->unpack = stage == STAGE_RAW ? wanted : SPEC_UNPACK_NOTHING;
+    if (stage == STAGE_UNPACKED && e->from->spec->unpack == SPEC_UNPACK_GZIP &&
+        wanted != SPEC_UNPACK_GZIP && wanted != SPEC_UNPACK_NOTHING) {
+        enum status status = format_pack(FORMAT_GZIP, record, &packed); /* it is half unpacked */
+        if (status != STATUS_OK) {
+            return status;
+        }
+        e->spec->unpack = wanted;
+        record = buf_bytes(&packed);
+    }
+    return record_add(e->spec, &e->transfer->plan->columns, record, partition_key, item,
+                      e->transfer->bundle);
+}
+
+static enum status keep_error(struct bundle *bundle, struct bytes line, const struct item *item)
+{
+    struct group *group = bundle_group(bundle, FAILED_PROCESSING, NULL, 0, item->arrival_ms);
+    return group == NULL ? STATUS_NO_MEMORY
+                         : bundle_add(bundle, group, line, (struct bytes){0}, item);
+}
+
+static enum status enter_error(const struct entering *e, struct bytes line, const struct item *item)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    struct failure failure;
+    if (e->keeps_errors) {
+        return e->takes_passed ? STATUS_OK : keep_error(e->transfer->bundle, line, item);
+    }
+    if (!failure_read(line, &arena, &failure)) {
+        return STATUS_NO_MEMORY; /* it is a line of our own, or has been read before */
+    }
+    return enter(e, stage_of(e->from->spec, failure.code), failure.record, failure.partition_key,
+                 item);
+}
+
+static enum status enter_source(const struct entering *e, struct bytes record,
+                                const struct item *item)
+{
+    struct bundle *bundle = e->transfer->bundle;
+    if (e->takes_passed || !e->transfer->plan->spec.backup_all) {
+        return STATUS_OK;
+    }
+    struct group *group = bundle_group(bundle, GROUP_SOURCE, NULL, 0, item->arrival_ms);
+    return group == NULL ? STATUS_NO_MEMORY
+                         : bundle_add(bundle, group, record,
+                                      bytes_of(record.data + record.size, item->behind), item);
+}
+
+static enum status enter_group(const struct entering *e, size_t number)
+{
+    const struct group *group = &e->from->bundle->groups[number];
+    const struct progress *progress = e->from->progress != NULL ? e->from->progress[number] : NULL;
+    struct group_reader in = group_reader_at(group, 0);
+    struct reader keys = reader_of(buf_bytes(&group->partition_keys));
+    enum stage stage = stage_of(e->from->spec, group->error_type == NULL ? "" : "Lambda.");
+    enum status status = STATUS_OK;
+    for (size_t i = 0; i < e->from->records[number] && status == STATUS_OK; i++) {
+        struct bytes record, key = reader_take(&keys, reader_u32(&keys));
+        const struct item *item = group_next(&in, &record);
+        if (progress != NULL && progress->receipt.states[i] == RECORD_DELIVERED) {
+            continue;
+        }
+        status = group_is_in(group, WINDOW_SOURCE)   ? enter_source(e, record, item)
+                 : group_is_in(group, WINDOW_ERRORS) ? enter_error(e, record, item)
+                                                     : enter(e, stage, record, key, item);
+    }
+    return status;
+}
+
+static bool has_keys_of_function(const struct spec *spec)
+{
+    bool has = spec->routes;
+    for (size_t i = 0; i < spec->key_count; i++) {
+        has = has || spec->keys[i].path[0] == '\0';
+    }
+    return has;
+}
+
+static bool enter_all(struct entering *e)
+{
+    struct transfer *t = e->transfer;
+    enum status status = STATUS_OK;
+    size_t first = 0;
+    *e->spec = t->plan->spec;
+    e->spec->backup_all = false;
+    t->keeps_data = e->takes_passed;
+    if (e->takes_passed) {
+        e->spec->split = SPEC_SPLIT_NONE;
+        e->spec->function[0] = has_keys_of_function(e->spec) ? e->spec->function[0] : '\0';
+    }
+    for (size_t i = 0; i < e->from->count && status == STATUS_OK; i++) {
+        status = enter_group(e, i);
+    }
+    if (status != STATUS_OK) {
+        (void)snprintf(t->trouble, sizeof(t->trouble), "%s", status_text(status));
+        return false;
+    }
+    bool is_done = transfer_pass(t, e->spec, &first);
+    t->keeps_data = false;
+    for (size_t i = 0; i < t->bundle->count; i++) {
+        struct group *group = &t->bundle->groups[i];
+        if (group->error_type != NULL && strcmp(group->error_type, GROUP_PASSING) == 0) {
+            group->records = group->data.size = group->partition_keys.size = 0;
+        }
+    }
+    return is_done;
+}
+
+/* A change that has failed must not follow later changes of its key: those of an earlier part of the
+ * window, or those that enter as another group. */
+static bool would_reorder_changes(const struct transfer *t, const struct reentry *from)
+{
+    bool has_others = t->parcel.origin.part > 0;
+    for (size_t i = 0; i < from->count; i++) {
+        const struct group *group = &from->bundle->groups[i];
+        has_others = has_others || (from->records[i] > 0 && !group_is_in(group, WINDOW_ERRORS) &&
+                                    !group_is_in(group, WINDOW_SOURCE));
+    }
+    return has_others && t->plan->spec.unique_keys[0] != '\0';
+}
+
+bool transfer_reenter(struct transfer *t, const struct reentry *from)
+{
+    CHECK(t->bundle->count == 0 && from->count <= from->bundle->count);
+    AUTO(free_pointer) struct spec *spec = malloc(sizeof(*spec));
+    struct entering e = {
+        .transfer = t, .from = from, .spec = spec, .keeps_errors = would_reorder_changes(t, from)};
+    const struct buf *schemas = &from->bundle->schemas;
+    if (spec == NULL ||
+        (schemas->size > 0 && t->plan->spec.function[0] == '\0' &&
+         buf_append(&t->bundle->schemas, schemas->data, schemas->size) != STATUS_OK)) {
+        (void)snprintf(t->trouble, sizeof(t->trouble), "out of memory");
+        return false;
+    }
+    if (!enter_all(&e)) {
+        return false;
+    }
+    e.takes_passed = true;
+    return from->spec->function[0] == '\0' || enter_all(&e);
+}
