@@ -308,7 +308,7 @@ void archive_metrics(const struct controller *c, struct metrics *m)
                 "Shards that take no records yet after a restore from the archive.",
                 status->shards_restoring);
     metrics_one(
-        m, "weir_site_fenced", METRIC_GAUGE,
+        m, "weir_archive_fenced", METRIC_GAUGE,
         "1: the cluster refuses writes, because it was replaced, exceeds --max-behind or has just restarted.",
         site_refusal(watch_settings(c->watch)) != NULL ? 1 : 0);
     write_streams(status, m);
