@@ -11,6 +11,7 @@
 #include "proto/schema/history.pb-c.h"
 #include "proto/schema/locate.pb-c.h"
 #include "proto/schema/monitor.pb-c.h"
+#include "proto/schema/site_rules.h"
 
 #define REVOKED  "the access key is disabled or deleted, or its session has expired"
 #define IN_DOUBT "this broker does not know for certain who may do what"
@@ -213,6 +214,11 @@ static bool allows_on_shard(const struct judge *j, struct session_call *call, en
                              (stream_is_of_topics(stream->name) && call->method == RPC_PUT))) {
         session_reply_error(call, STATUS_DENIED, NULL, ACCESS_HIDDEN_FORMAT, stream->name);
         return false;
+    }
+    if (call->caller.role == RPC_ROLE_ADMIN && stream_is_of_topics(stream->name) &&
+        (call->method == RPC_READ || call->method == RPC_RESOLVE) &&
+        site_is_replaced(route_settings(j->route))) {
+        return true; /* for weirctl site lost */
     }
     const struct access_resource resource = access_stream(stream->name, stream->attributes);
     return allows(j, call, rule, &resource);

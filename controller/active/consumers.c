@@ -8,6 +8,7 @@
 #include "controller/active/leases.h"
 #include "lib/delivery/spec/spec.h"
 #include "proto/schema/command_version.h"
+#include "proto/schema/site_rules.h"
 
 enum { HELD_MAX = 100000 };
 
@@ -138,7 +139,8 @@ static void fill(const struct controller *c, const Weir__LeaseSync *in,
     message->missing = out->missing;
 }
 
-static void reply_error(struct session_call *call, const Weir__LeaseSync *in, enum status status)
+static void reply_error(const struct controller *c, struct session_call *call,
+                        const Weir__LeaseSync *in, enum status status)
 {
     if (status == STATUS_EXPIRED) {
         session_reply_error(
@@ -152,8 +154,9 @@ static void reply_error(struct session_call *call, const Weir__LeaseSync *in, en
                             "process a name of its own",
                             in->application, in->worker);
     } else {
+        const char *refusal = site_refusal(watch_settings(c->watch));
         session_reply_error(call, status, NULL, "the controller cannot take the call: %s",
-                            status_text(status));
+                            refusal != NULL ? refusal : status_text(status));
     }
 }
 
@@ -291,7 +294,7 @@ static void sync_now(struct controller *c, struct session_call *call, Weir__Leas
         status = STATUS_NO_MEMORY;
     }
     if (status != STATUS_OK) {
-        reply_error(call, in, status);
+        reply_error(c, call, in, status);
     } else {
         begin_new_streams(c, in, answer.application, &asked);
         fill(c, in, &answer, &reply);
@@ -423,7 +426,7 @@ void handle_lease_sync(struct controller *c, struct session_call *call, Weir__Le
     }
     enum status status = begin_join(c, call, in);
     if (status != STATUS_OK) {
-        reply_error(call, in, status);
+        reply_error(c, call, in, status);
     }
 }
 

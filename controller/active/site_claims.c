@@ -34,9 +34,13 @@ static bool claim_tag(const struct controller *c, size_t at, const Weir__FoundCl
 
 /* ---- writing ---- */
 
-/* The restore has written a LINEAGE at that offset, which may not be uploaded yet. */
+/* A restore before version 8 of commands has only left a LINEAGE there, which may not be uploaded yet, or
+ * have expired. */
 static uint64_t claim_resumed_end(const struct archive_row *row, uint32_t generation)
 {
+    if (row->resumed_end != 0) {
+        return row->resumed_end;
+    }
     uint64_t end = row->tip.generation < generation ? row->tip.end : 0;
     for (uint32_t i = 0; row->tip.generation >= generation && i < row->range_count; i++) {
         if (row->ranges[i].kind == ARCHIVE_LINEAGE && row->ranges[i].begin > end) {

@@ -22,6 +22,7 @@ static bool lost_count_shard(const struct controller *c, uint64_t shard, Weir__S
     ARRAY_SEARCH(size_t, at, a->n_resumed, a->resumed[at]->shard < shard);
     uint64_t end = at < a->n_resumed && a->resumed[at]->shard == shard ? a->resumed[at]->end : 0;
     out->number = (uint32_t)shard;
+    out->created_s = row->created_s;
     out->records = UINT64_MAX;
     out->offset = end;
     if (size != NULL) {

@@ -14,6 +14,7 @@
 #include "controller/state/keyring.h"
 #include "lib/iam/rights/key_row.h"
 #include "proto/route/image.h"
+#include "proto/schema/site_rules.h"
 
 static void take(const Weir__RightsRow *row, void *context)
 {
@@ -351,9 +352,10 @@ enum status rights_emit(struct controller *c, struct session_call *call, bool wa
                         enum status (*emit)(void *context, const Weir__MetadataUpdate *update))
 {
     enum rpc_role role = call->caller.role;
-    /* Workers must find a ledger's leader from the moment that it is archived. */
+    /* Workers must find a ledger's leader from the moment that it is archived. In a replaced
+     * cluster, administrators read the streams of topics. */
     if (role == RPC_ROLE_BROKER || role == RPC_ROLE_WORKER ||
-        (role == RPC_ROLE_ADMIN && wants_ledgers) ||
+        (role == RPC_ROLE_ADMIN && (wants_ledgers || site_is_replaced(watch_settings(c->watch)))) ||
         (!hides_policies(call) && !watch_settings(c->watch)->has_queues)) {
         return emit(call, update);
     }

@@ -96,6 +96,7 @@ struct archive_row {
     uint64_t chain_ms; /* when its chain of pieces began; 0: not yet, and all below is zero */
     /* Older lines may have another shard of this number, which a restore gave up; 0: none has. */
     uint64_t first_line;
+    uint64_t resumed_end; /* its tip when the last whole restore resumed it; 0: not known */
     uint32_t parent_count, parents[ARCHIVE_PARENTS_MAX]; /* shard numbers */
     struct archive_start first;
     struct archive_tip tip;

@@ -210,10 +210,10 @@ def test_a_replaced_site_stops_and_counts_what_only_it_has(archive, other, subsc
 
     command = shlex.split(section("docs/operating/restore.md", "When the old site returns")[0].text)
     lost = old.wait("all is counted", lambda: old.cluster.json(*command)["lost"], through=["could not be counted"])
-    assert {row["kind"]: row["count"] for row in lost} == {"stream": 7, "queue": 3, "topics": 2}  # with the confirmation
+    assert {row["kind"]: row["count"] for row in lost} == {"stream": 7, "queue": 3, "topic": 1}
     read = {row["kind"]: old.cluster.run(*shlex.split(row["command"])).stdout for row in lost}
     assert read["stream"].splitlines() == [records.line(n) for n in range(10, 17)]
-    assert sorted(read["queue"].split()) == ["a", "b", "c"] and "undelivered" in read["topics"]
+    assert sorted(read["queue"].split()) == ["a", "b", "c"] and read["topic"] == "undelivered\n"
 
     cut_power(old)  # it stays replaced, also without its workers
     start(old, without=["archivist-1"])
@@ -244,6 +244,8 @@ def test_a_site_without_the_store_goes_on_until_it_sees_the_claim(archive, other
     archive.cluster.run("weir", "queue", "create", "jobs")
     put(archive, "orders", "saved\n")
     archive.cluster.run("weir", "queue", "send", "jobs", stdin="saved\n" * 4)
+    sns = Administrator(archive.cluster).sns
+    sns.publish(TopicArn=(topic := sns.create_topic(Name="news")["TopicArn"]), Message="saved")
     assert "unprotected  nothing" in ctl(archive, "site status").stdout
     wait_safe(archive)
     cut_power(archive)
@@ -255,12 +257,14 @@ def test_a_site_without_the_store_goes_on_until_it_sees_the_claim(archive, other
     assert not is_serving(archive)
     put(archive, "orders", "alone\n" * 5)  # after 30 s
     archive.cluster.run("weir", "queue", "send", "jobs", stdin="alone\n" * 3)
+    sns.publish(TopicArn=topic, Message="alone")
     wait_role(new, "primary")
     new.wait("the claim is stored", lambda: len(claims(new)) == 2)
     archive.cluster.local("start", "archivist-1")
     wait_role(archive, "replaced")
     archive.wait("they are counted", lambda: archive.cluster.json("weirctl", "site", "lost")["records"] == 5, through=["could not be counted"])
     assert ctl(archive, "site lost --queue jobs").stdout.split() == ["alone"] * 3
+    assert ctl(archive, "site lost --topic news").stdout == "alone\n"
     assert "restored_empty" not in new.findings()
 
     wait_safe(new)  # its own claim does not stop the next restore

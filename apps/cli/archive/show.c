@@ -23,6 +23,9 @@ static void print_settings(const struct weir_archive *archive)
                  archive->bucket[0] != '\0' ? ", bucket " : "", archive->bucket,
                  archive->prefix[0] != '\0' ? ", prefix " : "", archive->prefix);
     (void)printf("settings  lag %s, keep %s", lag, keep);
+    if (whole_archive_status(archive)->settings->covers_all) {
+        (void)printf(", all streams, queues and topics");
+    }
     uint64_t max_behind_ms = whole_archive_status(archive)->settings->max_behind_ms;
     if (max_behind_ms != 0) {
         text_duration(max_behind_ms, lag);
@@ -137,28 +140,23 @@ static int print_streams(const struct program *program, const struct weir_archiv
     static const char *const headings[] = {"STREAM",    ">SHARDS", ">LOCAL",   ">RETENTION",
                                            ">ARCHIVED", ">PIECES", ">PENDING", ">BEHIND"};
     if (archive->stream_count == 0) {
-        (void)printf("streams   none; weirctl stream archive STREAM adds one\n");
+        (void)printf("streams   none%s\n", whole_archive_status(archive)->settings->covers_all
+                                               ? ""
+                                               : "; weirctl stream archive STREAM adds one");
         return EXIT_CODE_OK;
     }
     struct table table;
     table_init(&table, headings, sizeof(headings) / sizeof(headings[0]));
-    struct weir_archive_stream own[] = {
-        {.name = "(queues)"}, {.name = "(topics)"}, {.name = "(SQL and deliveries)"}};
+    struct weir_archive_stream own = {.name = "(SQL and deliveries)"};
     for (size_t i = 0; i < archive->stream_count; i++) {
-        const struct weir_archive_stream *stream = &archive->streams[i];
-        if (stream_is_internal(stream->name)) {
-            add_to_sum(&own[stream_is_ledger(stream->name)      ? 0
-                            : stream_is_of_topics(stream->name) ? 1
-                                                                : 2],
-                       stream);
+        if (stream_is_internal(archive->streams[i].name)) {
+            add_to_sum(&own, &archive->streams[i]);
         } else {
-            add_stream(&table, stream);
+            add_stream(&table, &archive->streams[i]);
         }
     }
-    for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++) {
-        if (own[i].shards > 0) {
-            add_stream(&table, &own[i]);
-        }
+    if (own.shards > 0) {
+        add_stream(&table, &own);
     }
     (void)printf("\n");
     return program_print_table(program, &table);
@@ -209,7 +207,9 @@ static void print_findings(const struct weir_archive *archive)
 static int print_status(const struct program *program, const struct weir_archive *archive)
 {
     print_settings(archive);
-    print_risk(archive);
+    if (strcmp(site_role_name(whole_archive_status(archive)), "replaced") != 0) {
+        print_risk(archive);
+    }
     print_workers(archive);
     int code = print_streams(program, archive);
     print_holdings("not archived, so a restore would bring them back empty:",
@@ -231,6 +231,9 @@ static int print_restored(const struct program *program, const struct weir_archi
     struct table table;
     table_init(&table, headings, sizeof(headings) / sizeof(headings[0]));
     for (size_t i = 0; i < archive->restored_count; i++) {
+        if (stream_is_internal(archive->restored[i].stream)) {
+            continue;
+        }
         table_add(&table, TABLE_PLAIN, "%s", archive->restored[i].stream);
         add_time(&table, archive->restored[i].most_ms);
         add_time(&table, archive->restored[i].least_ms);

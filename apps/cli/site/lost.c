@@ -7,6 +7,7 @@
 
 #include "apps/cli/common/values.h"
 #include "apps/cli/queue/queue.h"
+#include "apps/cli/site/lost_topics.h"
 #include "base/array.h"
 #include "base/cleanup.h"
 #include "base/stream_name.h"
@@ -24,6 +25,7 @@ struct lost {
     size_t queue_count, queue_capacity;
     Weir__SiteLost__Part *parts; /* of all those queues, by ID */
     size_t part_count, part_capacity;
+    struct lost_topics topics;
 
     struct table table;
     struct json json;
@@ -36,6 +38,7 @@ static void lost_release(struct lost *lost)
     arena_release(&lost->arena);
     free((void *)lost->queues);
     free(lost->parts);
+    free(lost->topics.topics);
 }
 
 /* ---- asking ---- */
@@ -144,6 +147,32 @@ static int lost_print_queue(const struct lost *lost, const char *name)
                         name);
 }
 
+static int lost_scan_topics(struct lost *lost, const char *printed)
+{
+    int code = EXIT_CODE_OK;
+    for (size_t i = 0; i < lost->first->n_streams && code == EXIT_CODE_OK; i++) {
+        if (stream_is_of_topics(lost->first->streams[i]->name)) {
+            code = lost_topics_scan(lost->program, lost->first->streams[i], printed, &lost->topics);
+        }
+    }
+    return code;
+}
+
+static int lost_print_topic(struct lost *lost, const char *name)
+{
+    int code = lost_scan_topics(lost, name);
+    for (size_t i = 0; i < lost->topics.count; i++) {
+        if (strcmp(lost->topics.topics[i].name, name) == 0) {
+            return code;
+        }
+    }
+    return code != EXIT_CODE_OK
+               ? code
+               : program_fail(
+                     lost->program, WEIR_NOT_FOUND,
+                     "this cluster has no topic %.128s with messages that the new one lacks", name);
+}
+
 /* ---- the list ---- */
 
 struct lost_row {
@@ -182,16 +211,11 @@ static void lost_add_row(struct lost *lost, const struct lost_row *row)
     table_add(&lost->table, TABLE_PLAIN, "%s", row->command);
 }
 
-/* Weir's other streams hold only state that the new cluster builds again. */
 static void lost_add_stream(struct lost *lost, const Weir__SiteLost__Stream *stream)
 {
-    bool is_of_topics = stream_is_of_topics(stream->name);
-    if (stream_is_internal(stream->name) && !is_of_topics) {
-        return;
-    }
     for (size_t i = 0; i < stream->n_shards; i++) {
         const Weir__SiteLost__Shard *shard = stream->shards[i];
-        struct lost_row row = {.kind = is_of_topics ? "topics" : "stream",
+        struct lost_row row = {.kind = "stream",
                                .name = stream->name,
                                .count = shard->records,
                                .is_upper_bound = shard->is_upper_bound};
@@ -201,8 +225,7 @@ static void lost_add_stream(struct lost *lost, const Weir__SiteLost__Stream *str
             (void)snprintf(row.command + size, sizeof(row.command) - (size_t)size,
                            " --from 'offset %" PRIu64 "'", shard->offset);
         }
-        *(is_of_topics ? &lost->messages : &lost->records) +=
-            shard->records != UINT64_MAX ? shard->records : 0;
+        lost->records += shard->records != UINT64_MAX ? shard->records : 0;
         lost_add_row(lost, &row);
     }
 }
@@ -221,6 +244,21 @@ static void lost_add_queue(struct lost *lost, const Weir__SiteLost__Queue *queue
     }
 }
 
+static void lost_add_topics(struct lost *lost)
+{
+    lost->has_unknown |= lost_scan_topics(lost, NULL) != EXIT_CODE_OK;
+    for (size_t i = 0; i < lost->topics.count; i++) {
+        const struct lost_topic *topic = &lost->topics.topics[i];
+        struct lost_row row = {.kind = "topic", .name = topic->name, .count = topic->messages};
+        (void)snprintf(row.command, sizeof(row.command), "weirctl site lost --topic %s",
+                       topic->name);
+        if (topic->name[0] != '\0') {
+            lost->messages += row.count;
+            lost_add_row(lost, &row);
+        }
+    }
+}
+
 static int lost_print_list(struct lost *lost)
 {
     static const char *const headings[] = {"KIND", "NAME", ">ONLY HERE", "READ WITH"};
@@ -232,18 +270,21 @@ static int lost_print_list(struct lost *lost)
         json_array_begin(&lost->json, "lost");
     }
     for (size_t i = 0; i < lost->first->n_streams; i++) {
-        lost_add_stream(lost, lost->first->streams[i]);
+        if (!stream_is_internal(lost->first->streams[i]->name)) {
+            lost_add_stream(lost, lost->first->streams[i]);
+        }
     }
     for (size_t i = 0; i < lost->queue_count; i++) {
         lost_add_queue(lost, lost->queues[i]);
     }
+    lost_add_topics(lost);
     if (program->json) {
         json_array_end(&lost->json);
         json_number(&lost->json, "records", lost->records);
         json_number(&lost->json, "messages", lost->messages);
         json_object_end(&lost->json);
         code = program_print_json(program, &lost->json);
-    } else if (lost->rows == 0) {
+    } else if (lost->rows == 0 && !lost->has_unknown) {
         (void)printf("the new cluster has all records and messages of this one\n");
     } else {
         code = program_print_table(program, &lost->table);
@@ -264,10 +305,14 @@ int run_site_lost(struct program *program, const char *const *words)
     struct values values = {.program = program};
     AUTO(lost_release) struct lost lost = {.program = program};
     const char *queue = values_text(&values, "--queue");
+    const char *topic = values_text(&values, "--topic");
+    values_exclusive(&values, "--queue", "--topic");
     int code = values_finish(&values);
     code = code == EXIT_CODE_OK ? lost_ask(&lost) : code;
     if (code != EXIT_CODE_OK) {
         return code;
     }
-    return queue != NULL ? lost_print_queue(&lost, queue) : lost_print_list(&lost);
+    return queue != NULL   ? lost_print_queue(&lost, queue)
+           : topic != NULL ? lost_print_topic(&lost, topic)
+                           : lost_print_list(&lost);
 }

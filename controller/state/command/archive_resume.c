@@ -203,6 +203,10 @@ bool archive_resume(struct db *db, struct archive_row *row, const Weir__ArchiveS
     } else {
         point.producers = change->producers;
     }
+    if (archive->is_from_archive && !archive->owns_old_lines &&
+        command_has_reached(db, COMMAND_VERSION_8)) {
+        row->resumed_end = row->tip.end; /* for the claim (A43) */
+    }
     db_resume_put(db, &resume, point.end > 0 ? &point : NULL);
     db_changes(db)->for_archive = true;
     if (has_recoveries && row->since_ms != 0) {
