@@ -66,6 +66,11 @@ bool site_has_brokers(const struct controller *c)
     return false;
 }
 
+uint64_t site_fenced_ms(const struct controller *c)
+{
+    return site_of(c)->fenced_ms;
+}
+
 const char *site_doubtful_claim(const struct controller *c)
 {
     return site_of(c)->doubtful;

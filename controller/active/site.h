@@ -15,6 +15,8 @@ Weir__ClaimsReply *site_take_look(struct controller *c, const Weir__ClaimsLook *
                                   struct arena *arena);
 /* Whether any broker has a session. */
 bool site_has_brokers(const struct controller *c);
+/* controller_now() when the fence last changed, or this controller became active. */
+uint64_t site_fenced_ms(const struct controller *c);
 /* The name of a higher claim that no cluster key confirms, or "". */
 const char *site_doubtful_claim(const struct controller *c);
 /* Nothing happens before version 8 of commands. */

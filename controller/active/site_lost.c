@@ -7,7 +7,31 @@
 #include "controller/active/site.h"
 #include "controller/core/lag/lag.h"
 
-enum { LOST_QUEUES_MAX = 1000 }; /* that one request reads */
+enum {
+    LOST_QUEUES_MAX = 1000, /* that one request reads */
+    LOST_SETTLE_MS =
+        1000, /* until the fence has reached the brokers, and their last puts are committed */
+    LOST_PATIENCE_MS = 12000, /* with leaders that have not reported since */
+};
+
+/* NULL: its leader has not reported since the fence was raised. */
+static const struct lag_shard *lost_final_size(const struct controller *c, uint64_t shard)
+{
+    const struct lag_shard *size = lag_find(sizes_lag(c), shard);
+    return size != NULL && size->reported_ms >= site_fenced_ms(c) + LOST_SETTLE_MS ? size : NULL;
+}
+
+static bool lost_awaits_reports(const struct controller *c)
+{
+    size_t count = 0;
+    const struct db_shard *const *shards = watch_shards(c->watch, &count);
+    for (size_t i = 0; i < count && controller_now(c) < site_fenced_ms(c) + LOST_PATIENCE_MS; i++) {
+        if (shards[i]->phase != DB_SHARD_DELETED && lost_final_size(c, shards[i]->id) == NULL) {
+            return true;
+        }
+    }
+    return false;
+}
 
 /* False: the successor has all of its records. */
 static bool lost_count_shard(const struct controller *c, uint64_t shard, Weir__SiteLost__Shard *out)
@@ -18,7 +42,7 @@ static bool lost_count_shard(const struct controller *c, uint64_t shard, Weir__S
         return false;
     }
     const Weir__StreamAttributes *a = watch_attributes(c->watch, (uint32_t)(shard >> 32));
-    const struct lag_shard *size = lag_find(sizes_lag(c), shard);
+    const struct lag_shard *size = lost_final_size(c, shard);
     ARRAY_SEARCH(size_t, at, a->n_resumed, a->resumed[at]->shard < shard);
     uint64_t end = at < a->n_resumed && a->resumed[at]->shard == shard ? a->resumed[at]->end : 0;
     out->number = (uint32_t)shard;
@@ -115,6 +139,11 @@ void handle_site_lost(struct controller *c, struct session_call *call, Weir__Get
         session_reply_error(call, STATUS_INVALID, NULL,
                             "this cluster has not been replaced: run the command at the old site, "
                             "with a weir-archivist that reaches the store");
+        return;
+    }
+    if (lost_awaits_reports(c)) {
+        session_reply_error(call, STATUS_UNAVAILABLE, NULL,
+                            "the brokers have not yet reported where their logs end");
         return;
     }
     AUTO(arena_release) struct arena arena = {0};
