@@ -159,6 +159,22 @@ static void propose_registration(struct controller *c, struct session_call *call
     }
 }
 
+/* A broker of release 1.2 would give the offsets of a child shard as if it began its partition. */
+static const char *split_topic_name(const struct controller *c)
+{
+    size_t count = 0;
+    const struct db_stream *const *streams = watch_streams(c->watch, &count);
+    for (size_t i = 0; i < count; i++) {
+        const Weir__KafkaTopic *topic = watch_attributes(c->watch, streams[i]->id)->kafka;
+        uint32_t target;
+        if (topic != NULL &&
+            (topic->n_closed > 0 || db_reshard_get(c->db, streams[i]->id, &target))) {
+            return streams[i]->name;
+        }
+    }
+    return NULL;
+}
+
 void handle_register_broker(struct controller *c, struct session_call *call,
                             Weir__RegisterBroker *in)
 {
@@ -207,6 +223,11 @@ void handle_register_broker(struct controller *c, struct session_call *call,
             call, STATUS_UNSUPPORTED, NULL,
             "this cluster has had Kafka topics, whose records the older version of broker-%u cannot read: upgrade it",
             in->broker);
+    } else if (session_commands(call->session) < COMMAND_VERSION_8 && split_topic_name(c) != NULL) {
+        session_reply_error(
+            call, STATUS_UNSUPPORTED, NULL,
+            "the Kafka topic %s has got more partitions, whose offsets the older version of broker-%u would get wrong: upgrade it",
+            split_topic_name(c), in->broker);
     } else if (!has_to_wait(c, call, in)) {
         propose_registration(c, call, in);
     }

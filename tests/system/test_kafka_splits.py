@@ -10,11 +10,14 @@ from pathlib import Path
 import confluent_kafka
 import kafka_programs
 import pytest
+from archive_restore import fetch_state, lose, restore, wait_safe
 from archived import archived
 from confluent_kafka import KafkaError as E
 from harness import Cluster, attempt, patient, unique, wait_for
+from harness.base import Failed
 from harness.kafka_clients import Kafka, batches_in, record_batch
 from harness.kafka_partition import EARLIEST, LATEST, LONG_MS, MAX_TIMESTAMP, Partition
+from kafka_topic import Topic
 from kinesis_api import Api
 from old_programs import programs_of
 
@@ -354,6 +357,38 @@ def test_closed_shards_are_read_from_the_archive_and_come_back_from_it(bin_dir):
         assert offset >= SKIP and p.find(EARLIEST)[0] == 0 and contents(p) == before | {offset: b"restored"}
 
 
+def test_a_whole_cluster_comes_back_with_its_partitions(bin_dir):
+    with archived(bin_dir, kafka=True, keep="24h") as archive, Kafka.of(archive.cluster) as kafka:
+        cluster, names = archive.cluster, [Topic(archive, kafka, is_archived=kept).name for kept in (True, False)]
+        for name in names:
+            Partition(kafka, name).produce([b"parent"])
+            split(cluster, kafka, name).produce([b"child"])
+        wait_safe(archive)
+        cluster.local("kill", "archivist-1")
+        lost = [Partition(kafka, name).produce([b"lost"]) for name in names]
+        lose(cluster)()
+        fetch_state(archive)
+        restore(archive)
+        kafka = kafka.enter_context(Kafka.of(cluster))
+        for name, highest, kept in zip(names, lost, ({0: b"parent", 1: b"child"}, {})):
+            p = Partition(kafka, kafka.wait_for_topic(name, 2))
+            offset = p.produce([b"new"])
+            assert offset > highest and contents(p, p.find(EARLIEST)[0]) == kept | {offset: b"new"}
+            assert split(cluster, kafka, name).produce([b"next"]) == offset + 1
+
+
+def test_consumers_deliveries_and_sql_follow_a_split(bin_dir, tmp_path):
+    with archived(bin_dir, kafka=True, deliveries=1, analysts=1) as archive, Kafka.of(archive.cluster) as kafka:
+        topic = Topic(archive, kafka)
+        for turn in range(3):
+            if turn:
+                split(archive.cluster, kafka, topic.name)
+            topic.written.append(("key", f'{{"n":{turn}}}'))
+            kafka.kcat("-P", "-t", topic.name, "-p", "0", "-K", " ", stdin=" ".join(topic.written[-1]) + "\n")
+        assert topic.read_by_consumer() == topic.written
+        topic.check_delivery_and_sql(tmp_path)
+
+
 def test_a_backup_from_before_the_splits(own_cluster, own_kafka):
     cluster, kafka = own_cluster, own_kafka
     producer, p = new_producer(kafka), Partition(kafka, topic := kafka.create_topic())
@@ -392,3 +427,8 @@ def test_a_topic_of_release_1_2_grows_after_the_upgrade(bin_dir):
         for index in 0, 1:
             p = Partition(kafka, kafka.wait_for_topic(topic, 4), index)
             assert [outcome(p, batch_of(producer, n)) for n in (0, 1)] == [0, 1] and list(contents(p)) == [0, 1]
+        cluster.local("kill", "broker-3")
+        shutil.rmtree(Path(cluster.dir, "broker-3", "data"))
+        with contextlib.suppress(Failed):  # it may exit before its start is confirmed
+            cluster.local("start", "broker-3", "--bin", programs_of("4366f038"))
+        wait_for("it is rejected", 60, lambda: "has got more partitions" in Path(cluster.dir, "broker-3", "log").read_text(encoding="utf-8"))

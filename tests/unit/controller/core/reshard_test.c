@@ -246,3 +246,32 @@ TEST(a_split_leaves_no_half_empty)
     struct hash_key third = {.high = (uint64_t)3 << 62};
     assert_int_equal(hash_key_compare(reshard_middle(upper), third), 0);
 }
+
+TEST(a_topic_grows_by_halving_its_widest_shards)
+{
+    static const struct {
+        uint32_t from, to, steps;
+    } cases[] = {{1, 2, 1}, {3, 6, 1}, {3, 7, 2}, {7, 8, 1}, {1, 1000, 10}, {5, 5, 0}};
+    for (size_t c = 0; c < sizeof(cases) / sizeof(cases[0]); c++) {
+        uint32_t steps = 0;
+        start(cases[c].from);
+        for (bool is_last = false; !is_last;) {
+            struct reshard_step step = {0};
+            assert_int_equal(reshard_next_splits(open_shards, open_count, cases[c].to, &step),
+                             STATUS_OK);
+            steps += take(&step) > 0;
+            is_last = step.last;
+            reshard_step_release(&step);
+        }
+        assert_int_equal(steps, cases[c].steps);
+        assert_int_equal(open_count, cases[c].to);
+        assert_int_equal(next_number, 2 * cases[c].to - cases[c].from);
+        uint64_t least = UINT64_MAX, most = 0;
+        for (size_t i = 0; i < open_count; i++) {
+            uint64_t width = open_shards[i].range.last.high - open_shards[i].range.first.high;
+            least = width < least ? width : least;
+            most = width > most ? width : most;
+        }
+        assert_true(most / 2 <= least + 1);
+    }
+}

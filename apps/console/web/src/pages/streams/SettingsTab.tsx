@@ -109,7 +109,7 @@ function Kafka({ stream: { name: stream, kafka } }: Props) {
           args={() => ({ stream, state: "on" }) as const}
         >
           <p>
-            Kafka's clients see a topic that begins with the next record. The stream cannot be resharded while it is a
+            Kafka's clients see a topic that begins with the next record. Its shards cannot be merged while it is a
             topic, and no server can go back to release 1.1 afterwards.
           </p>
         </Action>
