@@ -8,8 +8,7 @@ function(weir_model target)
             ${CMAKE_SOURCE_DIR}/broker/stream/shard/producer_table.c
             ${CMAKE_SOURCE_DIR}/broker/stream/shard/producer_snapshot.c
             ${CMAKE_SOURCE_DIR}/broker/stream/shard/token_table.c
-            ${CMAKE_SOURCE_DIR}/proto/wire/call_token.c
-        LINK base)
+        LINK proto_wire base)
 endfunction()
 
 weir_model(weir_model)
