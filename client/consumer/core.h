@@ -335,6 +335,9 @@ void core_timed(struct core_lease *lease, uint64_t took_ms);
 /* How often the job's record has failed alone before this job. Negative: the job under way is no
  * JOB_RECORDS with exactly one record. */
 int64_t core_earlier_attempts(const struct core_lease *lease);
+/* Whether the controllers are to hear of the suspects. Those of an earlier owner are left out while
+ * the program gets on with records before them, as after a reset: its callback does not fail. */
+bool core_reports_suspects(const struct core_lease *lease);
 /* The callback of a JOB_RECORDS has failed, and its one record is stored elsewhere: the lease begins
  * again behind the record. In place of core_processed(), and only with options.automatic. */
 void core_passed(struct core *core, struct core_lease *lease, uint64_t now);

@@ -74,6 +74,13 @@ void core_acquit_job(struct core_lease *lease)
     suspects->attempts = 0;
 }
 
+bool core_reports_suspects(const struct core_lease *lease)
+{
+    bool is_replaying = lease->failures == 0 && mark_compare(lease->delivered, lease->start) > 0 &&
+                        mark_compare(lease->delivered, lease->suspects.first) < 0;
+    return lease->suspects.count > 0 && lease->phase <= CORE_RELEASED && !is_replaying;
+}
+
 void core_assigned_suspects(struct core_lease *lease, struct suspects suspects)
 {
     if (suspects.count > 0 && mark_compare(suspects.first, suspects.end) < 0 &&

@@ -203,8 +203,7 @@ static void list_failure(struct weir_consumer *consumer, const struct weir_lease
 {
     Weir__LeaseSync *body = &consumer->sync_body;
     const struct suspects *suspects = &lease->core.suspects;
-    if (suspects->count == 0 || lease->core.phase > CORE_RELEASED ||
-        body->n_failures == FAILURES_IN_SYNC) {
+    if (!core_reports_suspects(&lease->core) || body->n_failures == FAILURES_IN_SYNC) {
         return;
     }
     struct failure_message *out = &consumer->failures[body->n_failures];

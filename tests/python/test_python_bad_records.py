@@ -30,6 +30,10 @@ def stuck(cluster, application):
     return cluster.json("weirctl", "app", "describe", application)["leases"][0]["stuck"] or ""
 
 
+def has_failure(cluster, stream):
+    return f"its callback fails in shard 0 of {stream}" in cluster.run("weirctl", "health", "--json", check=False).stdout
+
+
 @pytest.mark.parametrize("aggregate", [False, pytest.param(True, marks=pytest.mark.main)])
 def test_a_skip_drops_exactly_the_bad_record(cluster, client, stream, aggregate):
     fill(client, stream, aggregate)
@@ -59,6 +63,20 @@ def test_workers_that_end_at_the_exception_narrow_it_down_together(cluster, clie
     cluster.run("weirctl", "app", "skip", stream)
     client.consumer(stream, application=stream, follow=False).run(handler)
     assert handler.done == GOOD and "failed" not in stuck(cluster, stream)
+
+
+def test_a_failure_is_forgotten_while_a_mended_worker_reads_again(cluster, client, stream):
+    fill(client, stream)
+    for _ in range(12):
+        with pytest.raises(ValueError):
+            client.consumer(stream, application=stream).run(Handler())
+    wait_for("health names it", 60, lambda: has_failure(cluster, stream))
+    cluster.run("weirctl", "app", "reset", stream, "--from", "trim-horizon")
+    with client.consumer(stream, application=stream, max_records=1) as consumer:
+        thread = threading.Thread(target=consumer.run, args=(lambda batch: batch.lease.pause(),))
+        thread.start()
+        wait_for("health no longer blames the callback", 30, lambda: consumer.stats().records == 1 and not has_failure(cluster, stream))
+    thread.join()
 
 
 @pytest.mark.parametrize("suffix, aggregate, bad", [("", True, b"bad"), (".fifo", False, b"bad"), ("", False, b""), ("", False, b"x" * 2**21)],

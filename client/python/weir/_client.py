@@ -155,8 +155,8 @@ class Client(Resource):
         Without `follow`, run() returns once this worker's shards are processed up to where they ended when it got them, and no
         other shard is left without a worker.
 
-        A record that has failed alone `attempts` times (3), by an exception of run()'s `retry_on`, is sent to `dead_letter_queue` or
-        `dead_letter_stream`, and its shard goes on. Without either, the record is retried for ever."""
+        A record that has failed alone `attempts` times (3), by Redeliver or an exception of run()'s `retry_on`, is sent to
+        `dead_letter_queue` or `dead_letter_stream`, and its shard goes on. Without either, the record is retried for ever."""
         handle = self._call(_native.consumer_open, application, (streams,) if isinstance(streams, str) else tuple(streams), worker,
                             starting_point(start), integer("prefetch_bytes", prefetch_bytes, high=2**48),
                             0 if max_records is None else integer("max_records", max_records), auto_checkpoint,

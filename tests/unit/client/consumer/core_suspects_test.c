@@ -90,6 +90,21 @@ TEST(records_before_the_suspects_come_apart_from_them)
     assert_int_equal(lease->delivered.offset, 22);
 }
 
+TEST(an_earlier_owners_failure_is_not_reported_during_a_replay)
+{
+    struct scene s;
+    begin(&s, true);
+    struct core_lease *lease = running(&s, 0, 7, FIRST);
+    core_assigned_suspects(lease, (struct suspects){mark_at(900, 0), mark_at(901, 0), 1, 2});
+    assert_true(core_reports_suspects(lease));
+    bring(&s, lease, FIRST, COUNT, 1);
+    done(&s, lease, true);
+    assert_false(core_reports_suspects(lease));
+    bring(&s, lease, FIRST + COUNT, COUNT, 1);
+    done(&s, lease, false);
+    assert_true(core_reports_suspects(lease));
+}
+
 TEST(a_record_that_is_stored_elsewhere_is_checkpointed)
 {
     struct scene s;
