@@ -444,17 +444,22 @@ class Archived(Stream):
         cluster.run("weirctl", "archive", "set", "--target", "cold", "--lag", "1s")
         self.fill(cluster, 1)
 
-    def fill(self, cluster, pieces):
-        """Returns the stream's folder in the store."""
+    def add_piece(self, cluster):
+        """Puts records, and waits until only the archive has them."""
         def first_local_offset():
             return min((int(pathlib.Path(path).stem) for name in cluster.names() for path in cluster.paths(name, f"shards/{stream}-0/*.log")), default=0)
 
+        stream = cluster.json("weirctl", "stream", "describe", self.name)["id"]
+        self.put(cluster, 50, "--compression", "none")
+        wait_until(lambda: first_local_offset() >= len(self.lines), 90, "the brokers keep the records", every=0.5)
+
+    def fill(self, cluster, pieces):
+        """Returns the stream's folder in the store."""
         cluster.create(self.name, 1)
         cluster.run("weirctl", "stream", "archive", self.name, "--local", "5s", "--allow-clear")
         stream = cluster.json("weirctl", "stream", "describe", self.name)["id"]
         for _ in range(pieces):
-            self.put(cluster, 50, "--compression", "none")
-            wait_until(lambda: first_local_offset() >= len(self.lines), 90, "the brokers keep the records", every=0.5)
+            self.add_piece(cluster)
         return next(pathlib.Path(cluster.dir, "cold").glob(f"**/{stream}/0"))
 
 

@@ -5,8 +5,11 @@ from unittest import mock
 
 import pytest
 
+from compat.kinds import Archived, Deliveries, KafkaTopics, SqlState
 from harness import Administrator, Cluster, wait_for
 from old_programs import programs_of, releases
+
+ARCHIVE_ALL = "archive", "set", "--all", "--allow-clear"  # a feature that release 1.2 does not have
 
 
 class Upgrade:
@@ -42,10 +45,36 @@ class Upgrade:
         wait_for("the queue has every message", 60, has_all)
 
 
+class Workloads:
+    """An archive, a Kafka topic with a group, a delivery and an SQL application with state."""
+
+    def __init__(self, cluster):
+        self.cluster, self.amounts = cluster, 20
+        self.archived, self.topic, self.delivery, self.totals = Archived(), KafkaTopics(), Deliveries(), SqlState()
+        for kind in self.archived, self.topic, self.delivery, self.totals:
+            kind.store(cluster)
+
+    def go_on(self):
+        """Each gets new records, and must have every old and new result exactly once."""
+        self.topic.resume(self.cluster)
+        self.delivery.put(self.cluster, 10)
+        self.delivery.wait_delivered(self.cluster, self.delivery.lines)
+        self.totals.add(self.cluster, self.amounts, self.amounts + 10)
+        self.amounts += 10
+        self.archived.add_piece(self.cluster)
+        assert self.archived.get(self.cluster) == self.archived.lines
+        assert self.topic.get(self.cluster) == self.topic.lines
+
+    def fetch_state(self, programs):
+        """The first step of a restore, which reads the newest metadata in the archive."""
+        self.cluster.run(os.path.join(programs, "weir-archivist"), "fetch-state", "--folder", os.path.join(self.cluster.dir, "cold"),
+                         "--out", os.path.join(self.cluster.dir, "fetched-state"))
+
+
 def test_a_held_cluster_goes_back_and_is_then_finished(bin_dir):
     old = programs_of(releases()[-1])
-    with Cluster(old, deliveries=1, analysts=1, archivists=1) as cluster:
-        upgrade = Upgrade(cluster, bin_dir)
+    with Cluster(old, deliveries=1, analysts=1, archivists=1, kafka=True) as cluster:
+        upgrade, workloads = Upgrade(cluster, bin_dir), Workloads(cluster)
         controllers, brokers = cluster.names()[:cluster.controllers], cluster.names()[cluster.controllers:]
         workers = [name for kind in ("delivery", "analyst", "archivist") for name in cluster.workers(kind)]
         assert upgrade.way_back() == {"possible": True, "ended_by": "last_controller"}
@@ -56,10 +85,18 @@ def test_a_held_cluster_goes_back_and_is_then_finished(bin_dir):
             upgrade.replace(name, bin_dir, holds=name == "controller-2")
         wait_for("the hold is shown", 30, lambda: upgrade.way_back().get("ended_by") == "finish")
         assert "until 'weirctl upgrade finish', because controller-2 has hold-upgrade" in upgrade.ctl("upgrade", "check", check=False).stdout
+        refused = upgrade.ctl(*ARCHIVE_ALL, check=False)
+        assert refused.returncode != 0 and "this waits for 'weirctl upgrade finish': controller-2 has hold-upgrade" in refused.stderr
+        refused = upgrade.ctl("shard", "split", workloads.topic.name, "0", check=False)
+        assert refused.returncode != 0 and "only after the upgrade is finished" in refused.stderr
+        workloads.go_on()
+        workloads.fetch_state(old)
 
         for name in workers + controllers + brokers:
             upgrade.replace(name, old)
         wait_for("the earlier release is healthy", 90, lambda: cluster.run("weirctl", "upgrade", "check", check=False).returncode == 0)
+        workloads.go_on()
+        assert "snapshot is lost" not in cluster.log("analyst-1")
 
         for name in brokers[1:] + controllers + workers:
             upgrade.replace(name, bin_dir, holds=name in controllers)
@@ -69,6 +106,10 @@ def test_a_held_cluster_goes_back_and_is_then_finished(bin_dir):
         upgrade.replace("broker-1", bin_dir)
         assert "the upgrade is finished" in upgrade.ctl("upgrade", "finish").stdout
         assert not json.loads(upgrade.ctl("upgrade", "finish", "--json").stdout)["way_back"]["possible"]
+        upgrade.ctl(*ARCHIVE_ALL)
+        wait_for("the stream orders is archived", 60,
+                 lambda: "orders" in [row["name"] for row in json.loads(upgrade.ctl("archive", "status", "--json").stdout)["streams"]])
+        workloads.go_on()
         upgrade.expect_everything()
 
 
