@@ -156,7 +156,7 @@ void judge_ledger(struct judge *judge, const struct weir_cluster *cluster,
         char todo[JUDGE_TEXT_BYTES];
         (void)snprintf(
             todo, sizeof(todo),
-            "%sweirctl shard list %.40s shows its replicas. If all their disks are lost for good: weirctl queue give-up %.40s --all --dry-run",
+            "%sweirctl shard list %.40s shows its replicas. If all their disks are lost for good, and it has no archive: weirctl queue give-up %.40s --all --dry-run",
             is_one_away ? "start the brokers that are down; " : "", ledger->name, ledger->name);
         judge_add(judge,
                   ABOUT(CODE(ledger_without_leader), "queue", ledger->queue,

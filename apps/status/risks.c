@@ -101,7 +101,7 @@ static void judge_stream(struct judge *judge, const struct weir_cluster *cluster
             OUTAGE, todo,
             "stream %s has %u shard%s with too few usable replicas: the others have lost segments or their disks",
             name, stream->shards, plural);
-    } else if (stream_is_ledger(name)) {
+    } else if (stream_is_ledger(name) && !stream->is_archived) {
         return; /* judge_ledger() names its queues */
     } else if (stream->is_missing && has_quarantined(cluster)) {
         judge_add(

@@ -141,6 +141,13 @@ static enum status meet_log(struct archive_job *job, const struct archive_log *l
     if (!job_has_lease(job)) {
         return job_take(job);
     }
+    if (job->view.is_ledger && row->chain_ms != 0 && log->floor == 0) {
+        return error_set(&job->error, STATUS_UNAVAILABLE, "the ledger has not told its floor yet");
+    }
+    if (job->view.is_ledger && log->floor >= log->start.end) { /* A52: it lacks nothing */
+        enum status status = job_change(job, change, none);
+        return status == STATUS_OK ? STATUS_MORE : status;
+    }
     if (row->chain_ms != 0 && archive_row_range(row, ARCHIVE_GAP, row->tip.end) == NULL &&
         job->view.old_line_count > 0) { /* a restored row may have found no head to adopt */
         uint64_t end = row->tip.end;
@@ -149,9 +156,7 @@ static enum status meet_log(struct archive_job *job, const struct archive_log *l
             return status == STATUS_OK ? STATUS_MORE : status;
         }
     }
-    /* A52: a ledger has dropped only what is below its floor. */
-    if (row->tip.last_ms != 0 && row->tip.last_ms >= job_cutoff_ms(&job->view) &&
-        !job->view.is_ledger) {
+    if (row->tip.last_ms != 0 && row->tip.last_ms >= job_cutoff_ms(&job->view)) {
         change.kind = ARCHIVE_JUMP;
     }
     if (change.kind == ARCHIVE_JUMP && archive_row_range(row, ARCHIVE_LOST, row->tip.end) == NULL) {

@@ -30,6 +30,8 @@ bool archive_implied_is_local(struct db *db, const Weir__ArchiveSettings *archiv
 
 /* ---- archive_rows.c ---- */
 
+/* As db_stream_find(), but it also finds a ledger that is archived. */
+bool archive_find_stream(struct db *db, const char *name, struct db_stream *out);
 /* A zeroed row for the shard, with its parents. */
 struct archive_row archive_new_row(const struct db_shard *shard);
 /* Gives the shard an empty archive. */

@@ -301,7 +301,7 @@ static bool find_stream(struct request *r)
     if (!stream_is_hidden(name) && !command_name_is_good(name, r->result)) {
         return false;
     }
-    if (!db_stream_find(r->db, name, &r->stream) || r->stream.state == DB_STREAM_DELETING) {
+    if (!archive_find_stream(r->db, name, &r->stream) || r->stream.state == DB_STREAM_DELETING) {
         command_refuse(r->result, STATUS_NOT_FOUND, "there is no stream %s", name);
         return false;
     }

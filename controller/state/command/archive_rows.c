@@ -10,6 +10,16 @@
 
 static_assert((int)ARCHIVE_PARENTS_MAX == DB_PARENTS_MAX, "a row has its shard's parents");
 
+bool archive_find_stream(struct db *db, const char *name, struct db_stream *out)
+{
+    if (!stream_is_ledger(name)) {
+        return db_stream_find(db, name, out);
+    }
+    uint32_t id = (uint32_t)strtoul(name + strlen(LEDGER_NAME_PREFIX), NULL, 10);
+    return db_stream_get(db, id, out) && strcmp(out->name, name) == 0 &&
+           archive_stream_since_ms(db, id) != 0;
+}
+
 struct archive_row archive_new_row(const struct db_shard *shard)
 {
     struct archive_row row = {.shard = shard->id, .parent_count = shard->lineage.parent_count};

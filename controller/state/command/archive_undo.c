@@ -152,7 +152,7 @@ static void plan_shard(struct db *db, const Weir__ArchiveControl *in, struct arc
                        struct db_result *result)
 {
     plan->kind = PLAN_SHARD;
-    if (!db_stream_find(db, in->stream, &plan->stream) ||
+    if (!archive_find_stream(db, in->stream, &plan->stream) ||
         !db_shard_get(db, db_shard_id(plan->stream.id, in->shard), &plan->shard) ||
         plan->shard.phase == DB_SHARD_DELETED) {
         command_refuse(result, STATUS_NOT_FOUND, "there is no shard %u of stream %s", in->shard,
@@ -220,7 +220,8 @@ bool archive_plan(struct db *db, const Weir__ArchiveControl *in, uint64_t now_ms
     struct db_stream hidden;
     if (stream_is_hidden(in->stream) &&
         in->action == WEIR__ARCHIVE_CONTROL__ACTION__RECOVER_SHARD &&
-        db_stream_find(db, in->stream, &hidden) && archive_stream_since_ms(db, hidden.id) != 0) {
+        archive_find_stream(db, in->stream, &hidden) &&
+        archive_stream_since_ms(db, hidden.id) != 0) {
         plan_shard(db, in, out, result);
         return result->status == STATUS_OK;
     }
