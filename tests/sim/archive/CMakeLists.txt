@@ -3,7 +3,7 @@
 get_target_property(core archivist_core SOURCES)
 list(TRANSFORM core PREPEND ${CMAKE_SOURCE_DIR}/apps/archivist/)
 weir_program(weir_archive_sim
-    SOURCES brokers.c checks.c controllers.c cuts.c losses.c main.c store.c tasks.c workers.c ${core} ${CMAKE_SOURCE_DIR}/lib/archive/row.c
+    SOURCES brokers.c checks.c controllers.c cuts.c ledgers.c losses.c main.c store.c tasks.c workers.c ${core} ${CMAKE_SOURCE_DIR}/lib/archive/row.c
             ${CMAKE_SOURCE_DIR}/lib/archive/claim.c
     LINK base proto_wire)
 target_compile_definitions(weir_archive_sim PRIVATE WEIR_MUTANTS ARCHIVE_NODE_ENTRIES=4 ARCHIVE_JOIN_PACKS=3)
@@ -31,5 +31,9 @@ endif()
 # Only seeds that pass without a mutant (tests/steps).
 foreach(mutant RANGE 1 30)
     add_test(NAME sim/archive_without_rule_${mutant} COMMAND weir_archive_sim --count 700 --mutant ${mutant})
+    set_tests_properties(sim/archive_without_rule_${mutant} PROPERTIES PASS_REGULAR_EXPRESSION "seed [0-9]+ FAILED")
+endforeach()
+foreach(mutant RANGE 31 33)
+    add_test(NAME sim/archive_without_rule_${mutant} COMMAND weir_archive_sim --ledgers --count 200 --mutant ${mutant})
     set_tests_properties(sim/archive_without_rule_${mutant} PROPERTIES PASS_REGULAR_EXPRESSION "seed [0-9]+ FAILED")
 endforeach()

@@ -48,17 +48,19 @@ static void make_data(struct batch_slot slot, struct batch *out)
 /* In every fifth seed, shards become Kafka's partitions after a few batches. */
 static struct batch_tally tally_of(const struct batch_header *before)
 {
-    bool begins = world.seed % 5 == 4 && !before->has_ordinals && batch_end(before) >= 20;
+    bool begins = world.seed % 5 == 4 && !world.has_ledgers && !before->has_ordinals &&
+                  batch_end(before) >= 20;
     return begins ? batch_tally_begin(before->generation) : batch_tally_of(before);
 }
 
 static void append(uint32_t shard, enum batch_control control)
 {
     struct log *log = &world.logs[shard];
-    struct batch batch = {.before = log->batches[log->end]};
+    struct batch batch = {.before = log->batches[log->end], .floor = log->batches[log->end]->floor};
     const struct batch_slot slot = {.shard = shard_id(shard),
                                     .base_offset = batch_end(&batch.before->h),
-                                    .append_ms = world.now_ms,
+                                    .append_ms =
+                                        world.has_ledgers ? ledger_append_ms(shard) : world.now_ms,
                                     .epoch = log->epoch,
                                     .prev_crc = batch.before->h.header_crc,
                                     .generation = log->generation,
@@ -139,6 +141,10 @@ void log_elect(uint32_t shard)
 
 void log_trim(uint32_t shard)
 {
+    if (world.has_ledgers) {
+        ledger_trim(shard);
+        return;
+    }
     struct log *log = &world.logs[shard];
     uint64_t limit = archive_trim_limit(offset_at(log, log->commit), log->told_end);
     while (log->start + 1 < log->commit) {
@@ -194,6 +200,9 @@ void log_resume(const struct archive_row *row)
         tip = keep(&(struct batch){.h = {.shard = row->shard, .base_offset = row->tip.end}});
     }
     check_restored(row, tip);
+    if (world.has_ledgers) {
+        ledger_check_restored(row, tip);
+    }
     begin_at(shard, (uint64_t)(log->generation + 1) << EMPTY_SHIFT);
     for (const struct batch *batch = tip; batch != NULL && batch->before != NULL;
          batch = batch->before) {
@@ -209,7 +218,7 @@ void log_resume(const struct archive_row *row)
     if (!log->is_sealed) {
         write_lineage(shard);
     }
-    if (!log->is_sealed && shard == 0 && world.cluster.shard_count > 1) {
+    if (!log->is_sealed && shard == 0 && world.cluster.shard_count > 1 && !world.has_ledgers) {
         log_seal(shard);
     }
 }
@@ -264,6 +273,7 @@ static enum status tell(void *context, const struct archive_row *row,
         .commit = offset_at(log, log->commit),
         .pending_bytes = (log->commit - at) * UINT64_C(256 * 1024), /* as if they were large */
         .seal_end = log->is_sealed ? offset_at(log, log->commit) : 0,
+        .floor = log->batches[log->commit]->floor,
         .generation = log->generation,
         .has_tip = at >= log->start && offset_at(log, at) == tip->end &&
                    log->batches[at]->h.header_crc == tip->crc};

@@ -24,7 +24,7 @@ static void check_batches(const char *name, struct bytes bytes, uint64_t begin, 
         if (h.base_offset != begin || (last != NULL && batch->before != last)) {
             fail("A2: the chain of %s breaks at offset %llx", name, (hex)begin);
         }
-        if (h.shard != shard_id(0) && !world.was_seal_archived) {
+        if (h.shard != shard_id(0) && !world.was_seal_archived && !world.has_ledgers) {
             fail("A6: %s has a child's batch before its parent's SEAL is archived", name);
         }
         last = batch;

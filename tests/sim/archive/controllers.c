@@ -12,8 +12,8 @@ static void add_shard(void)
 {
     struct cluster *cluster = &world.cluster;
     uint32_t shard = cluster->shard_count++;
-    cluster->rows[shard] =
-        (struct archive_row){.shard = shard_id(shard), .parent_count = shard > 0};
+    cluster->rows[shard] = (struct archive_row){.shard = shard_id(shard),
+                                                .parent_count = shard > 0 && !world.has_ledgers};
     archive_row_start(&cluster->rows[shard], world.now_ms, ++cluster->lease);
     controllers_changed(&cluster->rows[shard]);
     log_create(shard);
@@ -23,6 +23,10 @@ void controllers_begin(void)
 {
     world.cluster.line = 1;
     add_shard();
+    if (world.has_ledgers) {
+        add_shard();
+        ledgers_begin();
+    }
 }
 
 void controllers_split(void)
@@ -77,7 +81,8 @@ static enum status apply(const struct archive_change *change, struct archive_row
                                             .keep_ms = KEEP_MS,
                                             .retention_ms = world.retention_ms,
                                             .new_lease = ++cluster->lease,
-                                            .repairs_lost = true};
+                                            .repairs_lost = true,
+                                            .is_ledger = world.has_ledgers};
     struct error error;
     enum status status =
         row->state == 0 ? STATUS_FENCED : archive_row_apply(row, change, &context, &error);
@@ -100,6 +105,9 @@ static enum status apply(const struct archive_change *change, struct archive_row
         add_old_line(change->head.line);
     }
     count_change(change, &before);
+    if (world.has_ledgers) {
+        ledger_check_change(change, &before);
+    }
     check_row(&before, row);
     *out = *row;
     if (archive_row_is_finished(row, KEEP_MS)) {
@@ -218,7 +226,7 @@ static void restore(const struct cluster *backup, bool is_whole)
         archive_row_restore(&cluster->rows[i], is_whole);
         controllers_changed(&cluster->rows[i]);
     }
-    world.state_index = world.state_ms = 0;
+    world.state_index = world.state_ms = world.newest_cut_ms = 0;
     memset(world.safe_ms, 0, sizeof(world.safe_ms));
 }
 
@@ -258,6 +266,9 @@ bool controllers_restore_all(void)
     }
     note("the cluster is lost, and restored from %s", state->name.text);
     cuts_choose(state->name.text, &backup);
+    if (world.has_ledgers) {
+        ledgers_note_loss();
+    }
     for (uint32_t i = 0; i < WORKERS; i++) {
         worker_start(&world.workers[i]);
     }

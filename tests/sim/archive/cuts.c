@@ -11,6 +11,12 @@ void cuts_note_change(void)
         (struct needed_change){world.cluster.line, world.cluster.index, world.now_ms};
 }
 
+/* A state's own cut is so much later than its copy, whose rows may have batches of a clock that is ahead. */
+static uint64_t clocks_ms(void)
+{
+    return world.has_ledgers ? CLOCKS_MS : 0;
+}
+
 /* ---- writing ---- */
 
 /* As the active controller sums the workers' reports up. */
@@ -23,6 +29,15 @@ static uint64_t all_safe_ms(void)
         safe_ms = counts ? min_u64(safe_ms, world.safe_ms[shard]) : safe_ms;
     }
     return safe_ms;
+}
+
+static bool write_cut(struct archive_job *job, uint64_t time_ms, uint64_t index, bool is_ahead)
+{
+    bool is_written = archive_cut_write(job, time_ms, index, is_ahead) == STATUS_OK;
+    if (is_written && job->view.line == world.cluster.line) {
+        world.newest_cut_ms = max_u64(world.newest_cut_ms, time_ms);
+    }
+    return is_written;
 }
 
 void cuts_run(struct task *task)
@@ -38,15 +53,14 @@ void cuts_run(struct task *task)
         const struct cluster copy = worker->held;
         uint64_t time_ms = worker->held_ms;
         worker->held.line = 0;
-        if (archive_cut_write(&job, time_ms, copy.index, safe_ms <= time_ms) == STATUS_OK) {
+        if (write_cut(&job, time_ms, copy.index, safe_ms <= time_ms)) {
             status_ignore(controllers_put_state(task, &copy, time_ms, &job.error), "it runs again");
         }
     } else if (worker->held.line == 0 && once_in(2)) {
         worker->held = world.cluster;
-        worker->held_ms = world.now_ms;
+        worker->held_ms = world.now_ms + clocks_ms();
     } else if (safe_ms > 0) {
-        status_ignore(archive_cut_write(&job, safe_ms - 1, world.cluster.needed_index, false),
-                      "it runs again");
+        (void)write_cut(&job, safe_ms - 1, world.cluster.needed_index, false);
     }
 }
 
@@ -60,7 +74,7 @@ static void check_belongs(const char *cut, const char *state, const struct clust
     for (const struct needed_change *change = world.needed;
          change < world.needed + world.needed_count; change++) {
         if (change->line == backup->line && change->index > backup->index &&
-            change->time_ms < archive_name_time(cut)) {
+            change->time_ms + clocks_ms() < archive_name_time(cut)) {
             fail("A60: %s lacks a change from before the cut %s", state, cut);
         }
     }

@@ -1,4 +1,4 @@
-/* weir-archive-sim [--from SEED] [--count N] [--mutant N] [--trace]
+/* weir-archive-sim [--from SEED] [--count N] [--mutant N] [--ledgers] [--trace]
  *
  * Each seed has a time of faults, then a quiet time in which everything must settle, and then the
  * stream is deleted. It stops at the first seed that fails. world.h describes the world. */
@@ -68,7 +68,10 @@ static struct odds choose_odds(void)
     odds.freeze = maybe(300);
     odds.kill = maybe(500);
     odds.rival = once_in(2) ? 4 : 40;
-    if (once_in(4)) { /* a second disaster may cost more than the damaged piece */
+    if (world.has_ledgers) {
+        odds.split = odds.recovery = 0;
+        odds.restore_all = 3000;
+    } else if (once_in(4)) { /* a second disaster may cost more than the damaged piece */
         odds.damage = STEPS / 3;
     } else {
         odds.backup = maybe(2000);
@@ -85,6 +88,9 @@ static void run_brokers(const struct odds *odds)
     }
     if (once_in(odds->append)) {
         log_append(shard);
+    }
+    if (world.has_ledgers) {
+        ledger_run(shard);
     }
     if (once_in(10)) {
         log_commit(shard);
@@ -118,7 +124,8 @@ static void run_disasters(const struct odds *odds)
     if (once_in(odds->backup) && world.restores < RESTORES_MAX) {
         controllers_restore_backup();
     }
-    if (once_in(odds->restore_all) && world.restores < RESTORES_MAX) {
+    if (once_in(odds->restore_all) && world.restores < RESTORES_MAX &&
+        (!world.has_ledgers || ledgers_may_be_lost())) {
         (void)controllers_restore_all();
     }
     if (once_in(odds->damage) && world.damaged_shard == 0) {
@@ -184,7 +191,8 @@ static void run_seed(void)
     world.now_ms = 1000000;
     world.retention_ms = once_in(2) ? rng_between(&world.rng, 10000, 60000) : 1000000;
     world.fault_odds = once_in(3) ? 15 : 150;
-    world.has_cuts = world.seed % 3 == 0;
+    world.has_cuts = world.has_ledgers || world.seed % 3 == 0;
+    world.retention_ms = world.has_ledgers ? UINT32_MAX : world.retention_ms;
     controllers_begin();
     for (uint32_t i = 0; i < WORKERS; i++) {
         worker_start(&world.workers[i]);
@@ -197,7 +205,8 @@ static void run_seed(void)
     }
     end_faults();
     check_shard(0);
-    if (world.damaged_shard == 0 && !controllers_are_restoring(&world.cluster) && once_in(2)) {
+    if (world.damaged_shard == 0 && !world.has_ledgers &&
+        !controllers_are_restoring(&world.cluster) && once_in(2)) {
         losses_run();
         return;
     }
@@ -249,7 +258,10 @@ static bool print_situations(void)
                                                   "rows full of ranges",
                                                   "batches beyond a cut",
                                                   "joined packs",
-                                                  "deletions of replaced packs"};
+                                                  "deletions of replaced packs",
+                                                  "floors that first has followed",
+                                                  "ledgers that began anew",
+                                                  "restored transfers"};
     bool has_all = true;
     for (size_t i = 0; i < SITUATIONS; i++) {
         printf("%s %llu%s", names[i], (unsigned long long)seen[i],
@@ -261,10 +273,13 @@ static bool print_situations(void)
 
 int main(int argc, char **argv)
 {
-    static const struct option known[] = {
-        {"from", required_argument, NULL, 'f'},   {"count", required_argument, NULL, 'c'},
-        {"mutant", required_argument, NULL, 'm'}, {"long-repairs", no_argument, NULL, 'l'},
-        {"trace", no_argument, NULL, 't'},        {NULL, 0, NULL, 0}};
+    static const struct option known[] = {{"from", required_argument, NULL, 'f'},
+                                          {"count", required_argument, NULL, 'c'},
+                                          {"mutant", required_argument, NULL, 'm'},
+                                          {"long-repairs", no_argument, NULL, 'l'},
+                                          {"trace", no_argument, NULL, 't'},
+                                          {"ledgers", no_argument, NULL, 'q'},
+                                          {NULL, 0, NULL, 0}};
     uint64_t values[128] = {['f'] = 1, ['c'] = 1};
     for (int c; (c = getopt_long(argc, argv, "", known, NULL)) != -1;) {
         values[c] = optarg == NULL ? 1 : strtoull(optarg, NULL, 10);
@@ -272,19 +287,20 @@ int main(int argc, char **argv)
     if (values['?'] != 0) {
         (void)fprintf(
             stderr,
-            "usage: weir-archive-sim [--from SEED] [--count N] [--mutant N] [--long-repairs] [--trace]\n");
+            "usage: weir-archive-sim [--from SEED] [--count N] [--mutant N] [--long-repairs] [--ledgers] [--trace]\n");
         return 2;
     }
     weir_mutant = (int)values['m'];
     for (uint64_t seed = values['f']; seed < values['f'] + values['c']; seed++) {
         world.seed = seed;
         world.has_long_repairs = values['l'] != 0;
+        world.has_ledgers = values['q'] != 0 || seed % 12 == 0;
         world.has_trace = values['t'] != 0;
         rng_init(&world.rng, seed);
         run_seed();
         release_world();
     }
-    if (!print_situations() && values['c'] >= SEEDS_FOR_ALL_SITUATIONS) {
+    if (!print_situations() && values['q'] == 0 && values['c'] >= SEEDS_FOR_ALL_SITUATIONS) {
         printf("a situation has never happened\n");
         return 1;
     }

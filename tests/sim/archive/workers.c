@@ -34,6 +34,7 @@ struct archive_view view_of(const struct cluster *cluster, uint64_t now_ms)
                                 .retention_ms = world.keeps_all ? UINT64_MAX : world.retention_ms};
     view.has_version_8 = world.seed % 7 != 0;
     view.is_own_log = world.has_cuts;
+    view.is_ledger = world.has_ledgers;
     memcpy(view.restored_cuts, cluster->cuts, sizeof(view.restored_cuts));
     return view;
 }
@@ -201,6 +202,7 @@ void worker_run(struct task *task)
     task->known = worker->known;
     task->view = view_of(&task->known, worker->known_ms);
     task->view.state_ms = worker->state_ms;
+    task->view.cut_ms = world.newest_cut_ms;
     if (task->view.line == 0) {
         return;
     }

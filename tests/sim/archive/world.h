@@ -4,6 +4,7 @@
  *     brokers.c      each shard's log, with the rules of lib/archive/local.h
  *     controllers.c  the rows, with the rules of lib/archive/row.h; backups and restores
  *     cuts.c         states that wait for their records, cuts, and restores up to them
+ *     ledgers.c      two ledgers in place of the stream: floors, low disks and transfers
  *     workers.c      run the real jobs on rows that may be out of date
  *     tasks.c        a stack for each job, so that it can be frozen at any request
  *     checks.c       what readers and restores must find
@@ -24,6 +25,7 @@
 
 enum {
     SHARDS = 3,
+    LEDGERS = 2,
     WORKERS = 3,
     LINES = 16,
     LATE_MAX = 64,
@@ -33,6 +35,7 @@ enum {
     LAG_MS = 1000,
     KEEP_MS = 8000,
     LOCAL_MS = 3000,
+    CLOCKS_MS = 200,   /* a ledger's leader stamps its batches so far ahead at most */
     SLOW_FOLLOWER = 2, /* the replica that drops its batches later */
 };
 
@@ -46,6 +49,8 @@ struct batch {
     uint64_t commit_ms;         /* 0: it was never committed */
     enum survival { NO_COPY, WITHHELD_COPY, SOUND_COPY } survival; /* after the store's losses */
     bool was_read;
+    uint64_t floor;           /* in a ledger: what the last snapshot up to here needs */
+    const struct batch *copy; /* ditto: it deletes a message that this batch has stored; or NULL */
     uint8_t bytes[BATCH_BYTES];
 };
 
@@ -103,6 +108,17 @@ struct task {
     void *stack;
 };
 
+struct ledger_model {
+    uint64_t ahead_ms, last_ms; /* its leader's clock, and its newest append time */
+    uint64_t highest_floor;     /* before a restore */
+    uint64_t forced_start;      /* of its log, after the last trim on a low disk */
+    uint64_t late_start;        /* of the last chain that did not begin with the log */
+    uint64_t anew_ms;           /* when that chain began */
+    uint64_t line_start;        /* lower offsets were there before the last restore */
+    const struct batch *restored;
+    bool awaits_check; /* its restore has a cut that had left no ledger out */
+};
+
 struct world {
     struct rng rng;
     uint64_t seed, now_ms, retention_ms;
@@ -112,7 +128,8 @@ struct world {
     bool denies_deletes;
     bool has_long_repairs; /* shards upload during them */
     bool has_cuts;         /* the stream is one of Weir's own */
-    uint32_t fault_odds;   /* one request in so many goes wrong */
+    bool has_ledgers;
+    uint32_t fault_odds; /* one request in so many goes wrong */
 
     struct idmap objects, batches;
     struct late_request {
@@ -124,6 +141,8 @@ struct world {
     uint64_t damaged_shard, damaged_begin, damaged_end; /* what the damaged piece had */
 
     struct log logs[SHARDS];
+    struct ledger_model ledgers[LEDGERS];
+    uint64_t newest_cut_ms; /* in the store, of this line */
     struct cluster cluster, backup;
     struct archive_change late_change; /* kind 0: none */
     uint64_t state_index, state_ms;    /* of the newest state in the store */
@@ -164,6 +183,9 @@ enum situation {
     SEEN_CUT_OFF,
     SEEN_JOIN,
     SEEN_REPLACED_SWEPT,
+    SEEN_FLOOR,
+    SEEN_LEDGER_ANEW,
+    SEEN_RESTORED_TRANSFER,
     SITUATIONS
 };
 
@@ -182,6 +204,12 @@ static inline bool once_in(uint64_t odds)
 
 static inline bool is_expired(const struct batch *batch)
 {
+    if (world.has_ledgers) {
+        uint32_t shard = (uint32_t)batch->h.shard;
+        const struct log *log = &world.logs[shard];
+        return batch_end(&batch->h) <=
+               max_u64(world.ledgers[shard].highest_floor, log->batches[log->commit]->floor);
+    }
     return batch->h.append_ms + world.retention_ms < world.now_ms;
 }
 
@@ -273,6 +301,20 @@ void cuts_run(struct task *task);
 /* Adds the cut that fetch-state chooses to `backup`, which is the state of that name. */
 void cuts_choose(const char *state, struct cluster *backup);
 void cuts_check_restored(const struct archive_row *row, const struct batch *tip);
+
+/* ---- ledgers.c ---- */
+
+void ledgers_begin(void);
+/* Now and then a snapshot or a transfer. */
+void ledger_run(uint32_t shard);
+void ledger_trim(uint32_t shard);
+uint64_t ledger_append_ms(uint32_t shard);
+void ledger_check_change(const struct archive_change *change, const struct archive_row *before);
+/* False between a chain that begins anew and the next state: a restore may report the gap as damage. */
+bool ledgers_may_be_lost(void);
+/* The cluster is lost, and its cut is chosen. */
+void ledgers_note_loss(void);
+void ledger_check_restored(const struct archive_row *row, const struct batch *tip);
 
 /* ---- workers.c ---- */
 
