@@ -5,6 +5,7 @@
 #   docker compose -f deploy/compose.yaml run --rm tools weirctl cluster status
 #   docker compose -f deploy/compose.yaml --profile monitoring up -d      Prometheus and Grafana as well
 #   docker compose -f deploy/compose.yaml -f deploy/kafka.yaml up -d      ports for Kafka's clients as well
+#   docker compose -f deploy/compose.yaml -f deploy/archive.yaml up -d    all data is archived in an object store as well
 #
 # The console is at http://127.0.0.1:7380. Sign in with a key from: ... run --rm tools weirctl key create NAME
 #

@@ -1,5 +1,6 @@
 # Like overlays/production: nodes in three zones, cert-manager with its CSI driver, and the Prometheus operator.
-# Also set image.repository, clusterId and your storage class. Create the cluster key once, and keep a copy:
+# Also set image.repository, clusterId, your storage class, and archive with its storeCredentials, so that the data survives
+# the loss of the cluster. Create the cluster key once, and keep a copy:
 #
 #   kubectl -n weir create secret generic weir-cluster-key --from-literal=cluster-key="$(openssl rand -hex 32)"
 certificates: {issuer: cert-manager}

@@ -118,6 +118,11 @@ archivist:
 #             stsEndpoint: "https://sts.eu-west-1.amazonaws.com", audience: sts.amazonaws.com}
 storeCredentials: {}
 
+# Archives all streams, queues and topics (docs/operating/archive.md). `target` is a name in storeCredentials. A Job applies this at
+# each upgrade; taking it out changes nothing. Streams that are not encrypted are left out, unless allowClear is true.
+#   {target: archive, bucket: weir, prefix: prod, region: eu-west-1, pathStyle: false, lag: 10s, keep: 24h, allowClear: true}
+archive: {}
+
 # The web console. With an Ingress, also name its addresses: config: {trusted-proxies: 10.0.0.0/8}
 console:
   replicas: 1 # more need sticky sessions

@@ -30,6 +30,50 @@ data:
 {{- end }}
 {{- end }}
 
+{{- /* (root): sets the archive up, with the administrator's certificate. The workers bring the store's credentials. */}}
+{{- define "weir.archiveJob" }}
+{{- with .Values.archive }}
+{{- $store := get ($.Values.storeCredentials | default dict) .target | required "archive.target must be a name in storeCredentials" }}
+{{- if not $.Values.archivist.replicas }}{{ fail "archive needs archivist.replicas" }}{{ end }}
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: archive
+spec:
+  backoffLimit: 20 # on an upgrade it waits for the last server
+  template:
+    metadata:
+      labels: {weir-client: "true"}
+    spec:
+      restartPolicy: OnFailure
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      nodeSelector: {{ $.Values.archivist.nodeSelector | default dict | toJson }}
+      tolerations: {{ $.Values.archivist.tolerations | default list | toJson }}
+      securityContext: {runAsNonRoot: true, runAsUser: 7311, runAsGroup: 7311, fsGroup: 7311, seccompProfile: {type: RuntimeDefault}}
+      volumes:
+        - name: certificates
+          secret: {secretName: {{ eq $.Values.certificates.issuer "job" | ternary "weir-client" "weir-admin" }}, defaultMode: 0440}
+      containers:
+        - name: archive
+          args: [archive]
+          env:
+            - {name: WEIR_BOOTSTRAP, value: "weir-bootstrap:7301"}
+            - {name: WEIR_ARCHIVE_S3, value: {{ quote $store.endpoint }}}
+            - {name: WEIR_ARCHIVE_WORKER_CREDENTIALS, value: "true"}
+            {{- range $key, $value := . }}
+            - {name: WEIR_ARCHIVE_{{ snakecase $key | upper }}, value: {{ toString $value | quote }}}
+            {{- end }}
+          volumeMounts:
+            - {name: certificates, mountPath: /etc/weir/certs, readOnly: true}
+          resources:
+            requests: {cpu: 10m, memory: 32Mi}
+            limits: {memory: 64Mi}
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+{{- end }}
+{{- end }}
+
 {{- /* (values of an Ingress, Service, its port) */}}
 {{- define "weir.ingress" }}
 {{- $values := first . | default dict }}

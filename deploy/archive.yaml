@@ -1,0 +1,35 @@
+# Has the cluster of compose.yaml archive all of its streams, queues and topics in an S3 store (docs/operating/archive.md):
+#
+#   export WEIR_ARCHIVE_S3=https://store.example:9000 WEIR_ARCHIVE_BUCKET=weir WEIR_ARCHIVE_PATH_STYLE=true
+#   export WEIR_ARCHIVE_ACCESS_KEY_ID=... WEIR_ARCHIVE_SECRET_ACCESS_KEY=...
+#   docker compose -f deploy/compose.yaml -f deploy/archive.yaml up -d
+#
+# Streams that are not encrypted are left out, unless WEIR_ARCHIVE_ALLOW_CLEAR is true. A restore also needs the volumes
+# authority and controller-certificates, which has the cluster key: keep copies of them elsewhere.
+services:
+  # Sets the archive up, and ends. Each `up` applies the variables again.
+  archive:
+    image: ${WEIR_IMAGE:-weir}
+    command: [archive]
+    restart: on-failure:3
+    read_only: true
+    tmpfs: ["/run/weir:uid=7311,gid=7311,mode=0700", "/tmp"]
+    cap_drop: [ALL]
+    security_opt: ["no-new-privileges:true"]
+    healthcheck: {disable: true}
+    depends_on:
+      certificates: {condition: service_completed_successfully}
+    environment:
+      WEIR_CONTROLLERS: 1=172.30.73.11:7301,2=172.30.73.12:7302,3=172.30.73.13:7303
+      WEIR_ARCHIVE_S3: ${WEIR_ARCHIVE_S3:?the URL of the object store}
+      WEIR_ARCHIVE_BUCKET: ${WEIR_ARCHIVE_BUCKET:?the bucket}
+      WEIR_ARCHIVE_PREFIX: ${WEIR_ARCHIVE_PREFIX:-}
+      WEIR_ARCHIVE_REGION: ${WEIR_ARCHIVE_REGION:-}
+      WEIR_ARCHIVE_PATH_STYLE: ${WEIR_ARCHIVE_PATH_STYLE:-false}
+      WEIR_ARCHIVE_LAG: ${WEIR_ARCHIVE_LAG:-}
+      WEIR_ARCHIVE_KEEP: ${WEIR_ARCHIVE_KEEP:-}
+      WEIR_ARCHIVE_ALLOW_CLEAR: ${WEIR_ARCHIVE_ALLOW_CLEAR:-false}
+      AWS_ACCESS_KEY_ID: ${WEIR_ARCHIVE_ACCESS_KEY_ID:?the access key for the store}
+      AWS_SECRET_ACCESS_KEY: ${WEIR_ARCHIVE_SECRET_ACCESS_KEY:?its secret}
+    networks: [weir]
+    volumes: ["client-certificates:/etc/weir/certs:ro"]
