@@ -213,6 +213,8 @@ OTHERS = {
     ("docs/operating/install.md", "kafka-listen-port"): "a broker's configuration: tests/system/test_kafka_wire.py",
     ("docs/operating/install.md", "docker compose"): "needs a Docker Engine: tests/deploy/compose",
     ("docs/operating/install.md", "helm upgrade"): "needs a Kubernetes: tests/deploy/kubelet",
+    ("docs/operating/install.md", "storeCredentials:"): "values of the chart: tests/deploy/test_archive.py",
+    ("docs/operating/archive.md", "weirctl delivery target create store"): "needs an object store: tests/deploy/test_archive.py",
     ("docs/operating/install.md", "listen kinesis"): "a part of HAProxy's configuration",
     ("docs/reference/cloudwatch.md", "weir_client_metric_sum_total"): "a line of metrics: tests/integration/tables.py",
     ("docs/using/kinesis.md", "keytool"): "ends in a program of the reader's: tests/integration/aws_libraries.py",

@@ -10,6 +10,7 @@ import pytest
 from harness import Failed, wait_for, workloads
 from harness.careless import Operator, Slip
 from harness.entries import ENTRIES
+from harness.lost_site import lose_site, use_minio
 from harness.network import number
 from harness.site import Site, enter_namespaces
 from harness.system import System
@@ -103,6 +104,16 @@ def test_far_zones(bin_dir):
         system.goes_on()
         site.start(*names)
         system.settle()
+
+
+def test_lost_site(bin_dir):
+    """With WEIR_TEST_STORE=minio, the archive is in that server."""
+    def everything(system):
+        system.ctl("archive", "set", "--all", "--allow-clear")
+
+    first = [use_minio] * (os.environ.get("WEIR_TEST_STORE") == "minio")
+    with running(bin_dir, loads=[*first, *(load for load in WITHOUT_TABLES if load is not workloads.kafka), everything]) as system:
+        lose_site(system)
 
 
 def test_planted_losses(bin_dir, monkeypatch):
