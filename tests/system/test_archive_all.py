@@ -343,3 +343,50 @@ def test_it_needs_permissions_on_all_streams(start):
         archive.wait("the user is known", lambda user=user: user.run("weirctl", "archive", "set", "--all", check=False).returncode == 0)
         assert "StopStreamEncryption" in user.run("weirctl", "archive", "set", "--all", "--allow-clear", check=False).stderr
     assert not is_archived(archive, "private")
+
+
+def give_up_damage(archive, queue):
+    archive.wait("health names the ledger", lambda: queue.ledger in str(archive.findings()))
+    archive.wait("the damage is given up", lambda: ctl(archive, f"queue give-up {queue.ledger} --damage --accept-loss"), through=("try again",))
+    queue.send([5000])
+
+
+@pytest.mark.folder
+def test_a_ledger_whose_first_upload_had_not_ended_can_be_given_up(start):
+    archive = start(settings=SMALL_SEGMENTS)
+    queue = Queue(archive, "jobs")
+    archive.cluster.run("weir", "queue", "update", "jobs", "--keep", "0")
+    for first in range(0, 200, 50):
+        queue.send(range(first, first + 50), os.urandom(10000).hex())
+        queue.take(50)
+    queue.send(range(600), os.urandom(10000).hex())
+    wait_safe(archive)
+    line, = pathlib.Path(archive.store.path).glob(f"{PREFIX}/*/{archive.status()['line']}")
+    (line / queue.ledger.split("@")[1]).touch()  # so its pieces cannot be written
+    ctl(archive, "archive set --all")
+    archive.wait("states go on without it", lambda: len(list(line.glob("state/*.ahead"))) > 1)
+    lose(archive.cluster)()
+    (line / queue.ledger.split("@")[1]).unlink()
+    fetch_state(archive)
+    restore(archive)
+    give_up_damage(archive, queue)
+    assert queue.take(1) == [5000]
+
+
+def test_only_the_messages_of_a_lost_piece_are_lost(start):
+    archive = start("--all", settings=SMALL_SEGMENTS)
+    queue = Queue(archive, "jobs")
+    for first in range(0, 300, 100):
+        queue.send(range(first, first + 100), os.urandom(500).hex())
+        wait_safe(archive)
+    lose(archive.cluster)()
+    pieces = sorted(name for name in archive.store.sizes(PREFIX) if name.endswith(".piece"))
+    for name in pieces[0], *(name for name in archive.store.sizes(PREFIX) if "/packs/" in name):
+        archive.store.delete(name)
+    fetch_state(archive)
+    restore(archive)
+    archive.wait("the damage is found", lambda: "archive_damaged" in archive.findings())
+    ctl(archive, f"archive skip {queue.ledger} 0 --accept-loss")
+    give_up_damage(archive, queue)
+    left = archive.wait("the queue is served", lambda: sum(queue.counts()))
+    assert 1 < left < 301 and 5000 in queue.take(left)
