@@ -164,6 +164,12 @@ static void view_fill(struct view *v)
     }
 }
 
+/* The hidden streams belong to the cluster, which the caller may describe. */
+static bool shows_stream(struct controller *c, const struct session_call *call, const char *name)
+{
+    return stream_is_hidden(name) || rights_see(c, call, name, NULL);
+}
+
 void handle_archive_status(struct controller *c, struct session_call *call, Weir__Empty *in)
 {
     (void)in;
@@ -179,12 +185,12 @@ void handle_archive_status(struct controller *c, struct session_call *call, Weir
     Weir__ArchiveStatus shown = v.status;
     shown.n_streams = shown.n_problems = 0;
     for (size_t i = 0; i < v.status.n_streams; i++) {
-        if (rights_see(c, call, v.status.streams[i]->name, NULL)) {
+        if (shows_stream(c, call, v.status.streams[i]->name)) {
             shown.streams[shown.n_streams++] = v.status.streams[i];
         }
     }
     for (size_t i = 0; i < v.status.n_problems; i++) {
-        if (rights_see(c, call, v.status.problems[i]->stream, NULL)) {
+        if (shows_stream(c, call, v.status.problems[i]->stream)) {
             shown.problems[shown.n_problems++] = v.status.problems[i];
         }
     }

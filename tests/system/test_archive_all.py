@@ -1,5 +1,6 @@
 """`archive set --all`: what it covers, and what becomes of queues and topics in a restore. test_everything.py loses a site under load."""
 import contextlib
+import functools
 import json
 import os
 import pathlib
@@ -56,7 +57,7 @@ class Queue:
         fifo = {"FifoQueue": "true", "ContentBasedDeduplication": "true"} if name.endswith(".fifo") else {}
         self.url = self.sqs.create_queue(QueueName=name, Attributes=fifo | attributes)["QueueUrl"]
 
-    @property
+    @functools.cached_property
     def ledger(self):
         return f"_weir_ledger@{self.archive.cluster.json('weir', 'queue', 'describe', self.name)['parts'][-1]['ledger']}"
 
@@ -362,11 +363,11 @@ def test_a_ledger_whose_first_upload_had_not_ended_can_be_given_up(start):
     queue.send(range(600), os.urandom(10000).hex())
     wait_safe(archive)
     line, = pathlib.Path(archive.store.path).glob(f"{PREFIX}/*/{archive.status()['line']}")
-    (line / queue.ledger.split("@")[1]).touch()  # so its pieces cannot be written
+    (obstacle := line / queue.ledger.split("@")[1]).touch()  # so its pieces cannot be written
     ctl(archive, "archive set --all")
     archive.wait("states go on without it", lambda: len(list(line.glob("state/*.ahead"))) > 1)
     lose(archive.cluster)()
-    (line / queue.ledger.split("@")[1]).unlink()
+    obstacle.unlink()
     fetch_state(archive)
     restore(archive)
     give_up_damage(archive, queue)
@@ -376,6 +377,7 @@ def test_a_ledger_whose_first_upload_had_not_ended_can_be_given_up(start):
 def test_only_the_messages_of_a_lost_piece_are_lost(start):
     archive = start("--all", settings=SMALL_SEGMENTS)
     queue = Queue(archive, "jobs")
+    ledger = queue.ledger
     for first in range(0, 300, 100):
         queue.send(range(first, first + 100), os.urandom(500).hex())
         wait_safe(archive)
@@ -386,7 +388,7 @@ def test_only_the_messages_of_a_lost_piece_are_lost(start):
     fetch_state(archive)
     restore(archive)
     archive.wait("the damage is found", lambda: "archive_damaged" in archive.findings())
-    ctl(archive, f"archive skip {queue.ledger} 0 --accept-loss")
+    ctl(archive, f"archive skip {ledger} 0 --accept-loss")
     give_up_damage(archive, queue)
     left = archive.wait("the queue is served", lambda: sum(queue.counts()))
     assert 1 < left < 301 and 5000 in queue.take(left)

@@ -99,7 +99,8 @@ static void on_read(struct log_read *read)
     l->load.is_reading = false;
     if (l->shard != NULL && l->survey != NULL && read->status == STATUS_CORRUPT) {
         survey_on_damage(l, l->load.next++);
-    } else if (l->shard != NULL && read->status == STATUS_UNAVAILABLE && !has_waited(l)) {
+    } else if (l->shard != NULL && read->status == STATUS_UNAVAILABLE && !has_waited(l) &&
+               l->host->failure.status == STATUS_OK) {
         l->archive_paused_ms =
             ledgers_now_ms(l->set) + ARCHIVE_AGAIN_MS; /* for a worker to attach */
     } else if (l->shard != NULL && read->status != STATUS_NOT_FOUND) {
