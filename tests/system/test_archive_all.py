@@ -347,7 +347,6 @@ def test_it_needs_permissions_on_all_streams(start):
 
 
 def give_up_damage(archive, queue):
-    archive.wait("health names the ledger", lambda: queue.ledger in str(archive.findings()))
     archive.wait("the damage is given up", lambda: ctl(archive, f"queue give-up {queue.ledger} --damage --accept-loss"), through=("try again",))
     queue.send([5000])
 
@@ -370,6 +369,7 @@ def test_a_ledger_whose_first_upload_had_not_ended_can_be_given_up(start):
     obstacle.unlink()
     fetch_state(archive)
     restore(archive)
+    archive.wait("health names the ledger", lambda: queue.ledger in str(archive.findings()))
     give_up_damage(archive, queue)
     assert queue.take(1) == [5000]
 
@@ -379,12 +379,11 @@ def test_only_the_messages_of_a_lost_piece_are_lost(start):
     queue = Queue(archive, "jobs")
     ledger = queue.ledger
     for first in range(0, 300, 100):
-        queue.send(range(first, first + 100), os.urandom(500).hex())
-        wait_safe(archive)
+        queue.send(range(first, first + 100), os.urandom(40000).hex())
+        archive.wait("a piece has them", lambda first=first: queue.piece_bytes() > first * 40000 + (1 << 20))
+    wait_safe(archive)
     lose(archive.cluster)()
-    pieces = sorted(name for name in archive.store.sizes(PREFIX) if name.endswith(".piece"))
-    for name in pieces[0], *(name for name in archive.store.sizes(PREFIX) if "/packs/" in name):
-        archive.store.delete(name)
+    archive.store.delete(min(name for name, size in archive.store.sizes(PREFIX).items() if name.endswith(".piece") and size > 2 << 20))
     fetch_state(archive)
     restore(archive)
     archive.wait("the damage is found", lambda: "archive_damaged" in archive.findings())
