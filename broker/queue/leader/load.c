@@ -70,6 +70,20 @@ NODISCARD static enum status apply_records(struct leadership *l, const struct ba
     return status;
 }
 
+/* The archive returns a range that an operator has skipped as a LINEAGE, which is shorter than a true
+ * one. Its records are damage, so only a survey may pass them. */
+NODISCARD static enum status pass_control(struct leadership *l, const struct batch_header *h)
+{
+    if (h->control_type != BATCH_LINEAGE || h->count >= BATCH_LINEAGE_OFFSETS ||
+        h->base_offset >= l->shard->log_start) {
+        return STATUS_OK;
+    }
+    for (uint64_t offset = h->base_offset; l->survey != NULL && offset < batch_end(h); offset++) {
+        survey_on_damage(l, offset);
+    }
+    return l->survey != NULL ? STATUS_OK : STATUS_CORRUPT;
+}
+
 NODISCARD static enum status apply_batches(struct leadership *l, struct bytes batches)
 {
     l->load.bytes += batches.size;
@@ -77,8 +91,9 @@ NODISCARD static enum status apply_batches(struct leadership *l, struct bytes ba
         struct batch_header h;
         struct bytes records;
         enum status status = read_open_batch(l->set, &batches, &h, &records);
-        if (status == STATUS_OK && (h.flags & BATCH_CONTROL) == 0) {
-            status = apply_records(l, &h, records);
+        if (status == STATUS_OK) {
+            status = (h.flags & BATCH_CONTROL) != 0 ? pass_control(l, &h)
+                                                    : apply_records(l, &h, records);
         }
         if (status != STATUS_OK) {
             return status;
