@@ -24,7 +24,6 @@ const char *kafka_why_not_served(int16_t key)
         int16_t first, last;
         const char *why;
     } reasons[] = {
-        {21, 21, "DeleteRecords: records leave a stream only by its retention"},
         {24, 28, "Weir has no transactions"},
         {34, 34, "the controllers choose the disks of replicas"},
         {38, 41, "Weir has no delegation tokens; use roles"},

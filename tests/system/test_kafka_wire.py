@@ -136,7 +136,6 @@ def test_responses_keep_the_order_of_their_requests(kafka):
 
 @pytest.mark.main
 @pytest.mark.parametrize("is_known, sent, reason", [
-    (True, framed(header(21, 0)), "requests with key 21 are not supported: DeleteRecords: records leave a stream only by its retention"),
     (True, framed(header(24, 0)), "requests with key 24 are not supported: Weir has no transactions"),
     (True, framed(header(-5, 0)), "requests with key -5 are not supported"),
     (True, framed(header(METADATA, 13)), "version 13 of Metadata is not supported, only 0 to 12"),
