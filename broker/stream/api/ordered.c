@@ -169,6 +169,7 @@ NODISCARD static enum status try_append(struct api *api, struct api_batch *b, bo
         return status;
     }
     shard->first_producer_id = b->first_producer_id;
+    shard->topic_epoch = b->link.first_epoch;
     b->first_ordinal = first_ordinal(api, shard, &b->link);
     b->put = (struct shard_put){.encrypt = b->encrypt,
                                 .created_ms = b->created_ms,

@@ -183,6 +183,15 @@ void ordinals_forget(struct shard *shard);
 NODISCARD enum status ordinals_before_epoch(struct shard *shard, struct batch_tally *out);
 struct shard_places *ordinals_places(struct shard *shard); /* NULL: out of memory */
 
+/* lookup.c */
+/* Corrects what the table says of Kafka's producer, whose earlier batches may have gone elsewhere: to
+ * an earlier topic of this name, or to the log that a restore or a forced recovery has replaced.
+ * Batches of an earlier topic in this log do not count, since the shard may have been another
+ * partition then. */
+NODISCARD enum status lookup_producer_in_topic(const struct shard *shard,
+                                               const struct batch_header *h, enum status status,
+                                               uint64_t original);
+
 /* floor.c */
 /* The offsets that end with the newest FLOOR and hold no record; zeros: there is none. */
 struct floor_gap {

@@ -266,3 +266,22 @@ bool shard_topic_first(const struct shard *shard, uint32_t topic_epoch, uint64_t
     return places != NULL && places->first.offset != UINT64_MAX &&
            places->first.offset >= max_u64(start, shard->log_start);
 }
+
+enum status lookup_producer_in_topic(const struct shard *shard, const struct batch_header *h,
+                                     enum status status, uint64_t original)
+{
+    if (status == STATUS_OK || status == STATUS_BUSY) {
+        return status;
+    }
+    if (status == STATUS_UNKNOWN_PRODUCER) {
+        return h->producer_id < shard->first_producer_id || shard->generation > 0 ? STATUS_OK
+                                                                                  : status;
+    }
+    uint32_t before;
+    uint64_t start = find_epoch(shard, shard->topic_epoch, &before).start;
+    start = before != 0 ? start : 0; /* else it is not exact */
+    if (producer_table_kafka_end(shard->producers, h->producer_id) <= start) {
+        return STATUS_OK;
+    }
+    return status == STATUS_EXISTS && original < start ? STATUS_OUT_OF_ORDER : status;
+}

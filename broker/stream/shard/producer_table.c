@@ -388,6 +388,12 @@ bool producer_table_newest(const struct producer_table *table, uint64_t id,
     return true;
 }
 
+uint64_t producer_table_kafka_end(const struct producer_table *table, uint64_t id)
+{
+    const struct producer *p = producers_find(table, id, true);
+    return p == NULL ? 0 : newest(p)->base + newest(p)->count;
+}
+
 uint32_t producer_table_count(const struct producer_table *table)
 {
     return table->count;

@@ -82,6 +82,9 @@ struct producer_newest {
 bool producer_table_newest(const struct producer_table *table, uint64_t id,
                            struct producer_newest *out);
 
+/* Where the newest batch of Kafka's producer ends; 0: it is not known. */
+uint64_t producer_table_kafka_end(const struct producer_table *table, uint64_t id);
+
 /* The batch is in the log now (base_offset and append_ms assigned). Never fails for a batch without
  * a producer id and a token. NO_MEMORY: the table is as before. */
 NODISCARD enum status producer_table_add(struct producer_table *table,

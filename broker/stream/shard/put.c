@@ -166,14 +166,6 @@ NODISCARD static enum status count_user_records(struct shard_put *put, struct er
     return STATUS_OK;
 }
 
-/* Whether Kafka's producer may have sent its earlier batches elsewhere: to an earlier topic of this
- * name, or to the log that a restore or a forced recovery has replaced. */
-static bool may_be_older(const struct shard *shard, const struct batch_header *h)
-{
-    return h->codec == CODEC_KAFKA &&
-           (h->producer_id < shard->first_producer_id || shard->generation > 0);
-}
-
 enum status shard_find_original(const struct shard *shard, const struct batch_header *h,
                                 struct token_batch *out)
 {
@@ -193,7 +185,7 @@ enum status shard_find_original(const struct shard *shard, const struct batch_he
         out->append_ms = known.append_ms;
         out->count = known.count;
     }
-    return status == STATUS_UNKNOWN_PRODUCER && may_be_older(shard, h) ? STATUS_OK : status;
+    return h->codec == CODEC_KAFKA ? lookup_producer_in_topic(shard, h, status, out->base) : status;
 }
 
 /* OK: append it. EXISTS: *out_original. */

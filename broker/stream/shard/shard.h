@@ -170,8 +170,11 @@ struct shard {
     struct batch_tally tally;
     struct shard_places *places; /* what lookups have found; NULL: there was none */
     uint64_t first_producer_id;  /* the topic's, as of the last put. The caller's. */
-    uint64_t
-        deleting_until_ms; /* its partition's closed links may be losing records. The caller's. */
+    uint32_t topic_epoch;        /* ditto */
+    /* As the last search below the log start has found it. The caller's. */
+    uint64_t archive_first_ordinal;
+    /* Until then, its partition's closed links may be losing records. The caller's. */
+    uint64_t deleting_until_ms;
 
     /* Of encryption, in the epoch that we lead (broker/storage/crypt/crypt.h). */
     struct shard_salt {
