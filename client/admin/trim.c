@@ -19,7 +19,7 @@ struct trim_call {
     Weir__DeleteRecords body;
 };
 
-/* NULL: no link is left that exists and may have such records. */
+/* NULL: no link that still exists is left. */
 static const struct route_shard *next_link(struct trim_call *t, const struct route_stream *stream)
 {
     const Weir__KafkaTopic *topic = route_topic(stream);
@@ -27,8 +27,7 @@ static const struct route_shard *next_link(struct trim_call *t, const struct rou
     for (uint32_t index = (uint32_t)min_u64(t->done_index, count); index-- > 0;) {
         t->link = kafka_link_at(topic, t->trim->partition, index);
         const struct route_shard *row = route_link_shard(stream, &t->link);
-        if (row != NULL &&
-            (kafka_link_is_last(&t->link) || t->link.first_offset < t->trim->offset)) {
+        if (row != NULL) {
             return row;
         }
     }

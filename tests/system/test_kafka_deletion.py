@@ -2,7 +2,9 @@
 import json
 import os
 import re
+import shutil
 import time
+from unittest import mock
 
 import kafka_programs
 import pytest
@@ -10,10 +12,10 @@ from archive_restore import fetch_state, lose, no_problems, restore, wait_safe
 from archived import Records, archived
 from confluent_kafka import KafkaError as E
 from console_client import Browser
-from kafka_topic import MIB, SHARD, Topic
+from kafka_topic import MIB, SHARD, Topic, lines
 from old_programs import programs_of
 
-from harness import policy
+from harness import Cluster, policy
 from harness.base import wait_for
 from harness.clients import unique
 from harness.kafka_clients import Kafka, record_batch, records_in
@@ -59,6 +61,12 @@ def check_readers(topic, first):
     assert wait_for("a Fetch", 60, lambda: fetched(first)).log_start_offset == first
     assert topic.read_by_librdkafka() == [(offset, *record) for offset, record in enumerate(topic.written, first)]
     assert topic.unpacked(topic.get_records()) == topic.read_by_libweir() == topic.written
+
+
+def split_first_partition(topic):
+    shard = topic.cluster.json("weirctl", "stream", "describe", topic.name)["kafka"]["partition_shards"][0]
+    topic.ctl("shard", "split", topic.name, str(shard))
+    topic.kafka.wait_for_topic(topic.name)
 
 
 def stored_bytes(topic):
@@ -222,7 +230,8 @@ def test_the_floor_holds_through_failovers_restarts_and_new_replicas(bin_dir):
             topic.write_by_put_records()
         delete_before(topic, 107)
         for broker in BROKERS:
-            topic.ctl("leader", "move", topic.name, "0", broker, check=False)
+            cluster.wait_in_sync(topic.name)
+            topic.ctl("leader", "move", topic.name, "0", broker)
             check_readers(topic, 107)
         for broker in BROKERS:
             cluster.local("kill", broker)
@@ -231,17 +240,27 @@ def test_the_floor_holds_through_failovers_restarts_and_new_replicas(bin_dir):
         assert printed.split() == [topic.written[0][1]]
         for broker in "broker-1", "broker-3":
             cluster.local("start", broker)
-        kafka.wait_for_topic(topic.name)
+        cluster.wait_in_sync(topic.name)
+        check_readers(topic, 107)
+        cluster.local("kill", "broker-3")
+        shutil.rmtree(cluster.groups("broker-3")[0])
+        cluster.local("start", "broker-3")
+        wait_for("the new replica leads", 90, lambda: topic.ctl("leader", "move", topic.name, "0", "broker-3", check=False).returncode == 0)
+        wait_for("clients know that", 30, lambda: kafka.leader_id(topic.name) == 3)
         check_readers(topic, 107)
 
 
-def test_the_floor_holds_through_a_restore(bin_dir):
+@pytest.mark.parametrize("is_closed", [False, True])
+def test_the_floor_holds_through_a_restore(bin_dir, is_closed):
     with archived(bin_dir, keep="24h", settings=SETTINGS, kafka=True) as archive, Kafka.of(archive.cluster) as kafka:
         topic = Topic(archive, kafka, encrypted=True, is_archived=True)
         topic.write_by_kcat()
         topic.write_by_put_records()
+        if is_closed:
+            split_first_partition(topic)
         delete_before(topic, 13)
-        wait_safe(archive)
+        for _ in range(1 + is_closed):  # of a closed shard, only the state after the worker's next look has the floor
+            wait_safe(archive)
         lose(archive.cluster)()
         fetch_state(archive)
         restore(archive)
@@ -251,3 +270,41 @@ def test_the_floor_holds_through_a_restore(bin_dir):
         assert [message.value().decode() for message in topic.messages(27)] == [value for _, value in topic.written]
         assert archive.cluster.run("weir", "get", topic.name, check=False).stdout.split() == [value for _, value in topic.written]
         no_problems(archive)
+
+
+def test_a_held_upgrade_stores_no_deletion(bin_dir):
+    with Cluster(programs_of("4366f038"), kafka=True, controllers=1, deliveries=0, analysts=0, archivists=0) as cluster:
+        def weirctl(*words, **options):
+            return cluster.run(os.path.join(bin_dir, "weirctl"), *words, **options)
+        with Kafka.of(cluster) as kafka:
+            name = kafka.create_topic()
+            kafka.kcat("-P", "-t", name, stdin="a\nb\n")
+        with mock.patch.dict(os.environ, WEIR_HOLD_UPGRADE="true"):
+            for process in cluster.names():
+                cluster.local("restart", process, "--bin", bin_dir)
+        with Kafka.of(cluster) as kafka:
+            assert delete(kafka, kafka.wait_for_topic(name), 1) == (E.UNSUPPORTED_VERSION, -1)
+            assert "upgrade is finished" in weirctl("stream", "trim", name, "1", check=False).stderr
+            weirctl("upgrade", "finish")
+            wait_for("the deletion", 30, lambda: delete(kafka, name, 1) == (0, 1))
+        assert cluster.run("weir", "get", name).stdout == "b\n"
+
+
+@pytest.mark.parametrize("is_archived", [False, True])
+def test_a_deletion_follows_the_chain_of_a_split_partition(archive, kafka, is_archived):
+    topic = Topic(archive, kafka, is_archived=is_archived)
+    for link in range(3):
+        if link > 0:
+            split_first_partition(topic)
+        kafka.kcat("-P", "-t", topic.name, "-p", "0", "-K", " ", stdin=lines(topic.next_records()))
+    assert delete(kafka, topic.name, 61) == (E.OFFSET_OUT_OF_RANGE, -1)
+    for first in 5, 20, 27, 45, 60:
+        if first == 27:
+            assert topic.ctl("stream", "trim", topic.name, "27", "--partition", "0").stdout == "partition 0 begins at offset 27\n"
+        delete_before(topic, first)
+        assert delete(kafka, topic.name, 1) == (0, first)
+        assert (topic.offset_at(EARLIEST), topic.fetch(first - 1).error_code) == (first, E.OFFSET_OUT_OF_RANGE)
+        assert topic.read_by_kcat() == [(offset, *record) for offset, record in enumerate(topic.written, first)]
+        assert topic.read_by_libweir() == topic.written
+    files = Records(archive, topic.name)
+    archive.wait("the closed shards are free", lambda: stored_bytes(topic) < 3000 and sum(files.objects(".piece").values()) < 1000)

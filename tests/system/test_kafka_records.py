@@ -4,20 +4,17 @@ import hashlib
 import json
 import os
 import time
-from pathlib import Path
 
 import confluent_kafka
 import kafka_programs
 import pytest
 from archive_restore import fetch_state, lose, no_problems, restore, wait_safe
-from archived import PREFIX, Records, archived, offset_of
+from archived import PREFIX, Records, archived
 from console_client import Browser, Live
 from kafka_topic import MIB, SHARD, Topic, numbered
 from old_programs import programs_of
 
-from harness import Administrator, attempt
-from harness.base import patient, wait_for
-from harness.clients import unique
+from harness.base import wait_for
 from harness.kafka_clients import CODECS, Kafka, record_batch, records_in
 from harness.queue_load import metric
 

@@ -115,6 +115,7 @@ static void answer(struct lane *lane, struct read *read)
     uint32_t values = archive_row_gaps(&job.row, gaps);
     read->reply.offset = reading.next;
     read->reply.end = job.row.tip.end;
+    read->reply.first_ordinal = job.row.first.ordinal;
     read->reply.control_before = reading.control_before;
     read->reply.follows_record = reading.follows_record;
     read->reply.behind_bytes = reading.behind_bytes;

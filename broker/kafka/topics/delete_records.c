@@ -1,5 +1,6 @@
-/* DeleteRecords: one DELETE_RECORDS for each link of a partition's chain that has records below the
- * offset. The last link is asked first, because only it knows whether the offset is too high. */
+/* DeleteRecords: one DELETE_RECORDS for each link of a partition's chain. The last link is asked first,
+ * because only it knows whether the offset is too high. A link above the offset deletes nothing, but
+ * tells where the partition begins. */
 #include "base/minmax.h"
 #include "broker/kafka/topics/private.h"
 #include "proto/route/kafka_chain.h"
@@ -87,7 +88,7 @@ static void purge_link(struct purge *p)
     routed_call_start(&p->call, &p->message.base, (struct bytes){0});
 }
 
-/* Goes on with the newest earlier link that still exists and begins below the offset. */
+/* Goes on with the newest earlier link that still exists. */
 static void purge_earlier_link(struct purge *p)
 {
     const struct route_stream *stream =
@@ -101,7 +102,7 @@ static void purge_earlier_link(struct purge *p)
     }
     for (uint32_t index = done.index; index-- > 0;) {
         p->link = kafka_link_at(topic, done.partition, index);
-        if (p->link.first_offset < p->offset && route_link_shard(stream, &p->link) != NULL) {
+        if (route_link_shard(stream, &p->link) != NULL) {
             purge_link(p);
             return;
         }

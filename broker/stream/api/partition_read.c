@@ -227,6 +227,11 @@ static enum status on_found_archived(struct worker_read *worker,
     (void)batches;
     (void)error;
     struct partition_read *read = CONTAINER_OF(worker, struct archive_seek, worker)->read;
+    struct shard *shard =
+        read->api->closing ? NULL : shards_find(read->api->options.shards, read->shard);
+    if (shard != NULL && found->offset < shard->log_start) {
+        shard->archive_first_ordinal = max_u64(shard->archive_first_ordinal, found->first_ordinal);
+    }
     read->offset = max_u64(read->offset, min_u64(found->offset, read->local_start));
     read->is_archived = true;
     read->step = READ_BATCHES;

@@ -13,7 +13,9 @@ uint64_t shard_deleted_ordinal(const struct shard *shard)
 {
     const struct shard_archive *archive = archive_told(shard);
     bool begins_archived = archive != NULL && archive->first < shard->log_start;
-    return max_u64(shard_deleted(shard).ordinal, begins_archived ? archive->first_ordinal : 0);
+    uint64_t archived =
+        max_u64(shard->archive_first_ordinal, begins_archived ? archive->first_ordinal : 0);
+    return max_u64(shard_deleted(shard).ordinal, archived);
 }
 
 uint64_t shard_deleted_end(const struct shard *shard)
