@@ -98,10 +98,10 @@ def values_in(partitions):
     return {value for records in partitions.values() for _, value, _, _ in records}
 
 
-def test_a_team_moves_in_and_out_again(cluster, admin, kafka):
+def test_a_team_moves_in_and_out_again(cluster, kafka):
     for folder in "kafka-broker", "mirror":
         maven.prepare(folder)
-    key = admin.json("weirctl", "key", "create", "mirror")
+    key = cluster.json("weirctl", "key", "create", "mirror", "--policy", "WeirFullAccess")
     weir = Kafka(kafka.bootstrap, kafka.ca, (key["access_key_id"], key["secret_access_key"]))
 
     def follows(program, source, target):
