@@ -36,9 +36,9 @@ def java_tool(cluster, folder, main, properties, *arguments, settings=()):
 def committed(kafka, group):
     """The sum of the group's offsets."""
     with kafka.connect() as connection:
-        found = connection.call("FindCoordinator", key=group, key_type=0)
+        found = connection.call("FindCoordinator", 3, key=group, key_type=0)
     if found.error_code != 0:
         return None
     with kafka.connect((found.host, found.port)) as coordinator:
-        topics = coordinator.call("OffsetFetch", group_id=group, topics=None).topics
+        topics = coordinator.call("OffsetFetch", 7, group_id=group, topics=None).topics
     return sum(partition.committed_offset for topic in topics for partition in topic.partitions)

@@ -90,7 +90,7 @@ def settings_of(kafka, topic):
     admin = AdminClient(kafka.librdkafka())
     with contextlib.suppress(KafkaException):
         (future,) = admin.describe_configs([ConfigResource("topic", topic)]).values()
-        return {name: entry.value for name, entry in future.result().items()}
+        return {name: entry.value for name, entry in future.result(120).items()}
     return {}
 
 
@@ -117,18 +117,20 @@ def test_a_team_moves_in_and_out_again(cluster, kafka):
     with real_kafka(cluster, "old") as old:
         source = AdminClient(old.librdkafka())
         for made in source.create_topics([NewTopic("orders", 3, config={"retention.ms": 30 * DAY_MS}), NewTopic("odd", 1, config=ODD_SETTINGS)]).values():
-            made.result()
+            made.result(120)
         write(old, "orders", 3, 300)
         write(old, "odd", 1, 10)
-        source.delete_records([TopicPartition("orders", 0, 40)]).popitem()[1].result()  # so that the offsets differ
+        old.connect().call("DeleteRecords", timeout_ms=30000,  # so that the offsets differ in Weir
+                           topics=[{"name": "orders", "partitions": [{"partition_index": 0, "offset": 40}]}])
         consume(old, "orders", 260)
         with mirror(cluster, old, weir) as program:
             follows(program, old, kafka)
             assert settings_of(kafka, "odd").items() >= ODD_SETTINGS.items()
 
             longer = ConfigEntry("retention.ms", str(365 * DAY_MS), incremental_operation=AlterConfigOpType.SET)
-            source.incremental_alter_configs([ConfigResource("topic", "orders", incremental_configs=[longer])]).popitem()[1].result()
-            source.create_partitions([NewPartitions("orders", 4)])["orders"].result()
+            (altered,) = source.incremental_alter_configs([ConfigResource("topic", "orders", incremental_configs=[longer])]).values()
+            altered.result(120)
+            source.create_partitions([NewPartitions("orders", 4)])["orders"].result(120)
             old.leader_id("orders", 3)
             write(old, "orders", 4, 100)
             write(old, "odd", 1, 10)

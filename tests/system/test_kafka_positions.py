@@ -8,7 +8,7 @@ import time
 
 import confluent_kafka
 import pytest
-from harness.base import wait_for
+from harness.base import expect_throughout, wait_for
 from harness.clients import policy, unique
 from harness.flows import finding, poll
 from harness.kafka_clients import record_batch
@@ -299,6 +299,39 @@ def test_a_partition_with_records_and_no_owner_is_a_finding(cluster, kafka):
     assert [bool(row["stuck"]) for row in app(cluster, "describe", group.name)["leases"]] == [False, True, False]
     group.join(topic, partitions=(0, 1, 2), note=b"all")
     poll("an owner ends the finding", 30, lambda: not finding(cluster, "app_idle", group.name))
+
+
+@pytest.mark.cluster(kafka=True, controllers=1, controller_settings=SETTINGS)
+def test_only_the_consumers_that_a_deletion_passes_have_a_gap(own_cluster, own_kafka):
+    cluster, kafka = own_cluster, own_kafka
+    topic = kafka.create_topic()
+    for _ in range(10):
+        produce(kafka, topic, [b"x"] * 10)
+    for name, count in ("early", 10), ("done", 100):
+        cluster.run("weir", "consume", name, topic, "--count", str(count))
+    Group(kafka, "stopped").commit(topic, 20)
+    quick, purging = (Group(kafka, name).join(topic).commit(topic, 10) for name in ("quick", "purging"))
+    poll("they have been sampled", 30, lambda: metric(cluster, "weir_flow_waiting", "purging") == [90])
+    leader = kafka.leader(topic)
+
+    purging.commit(topic, 50)  # as Kafka Streams does it
+    time.sleep(0.3)
+    deleted = leader.call("DeleteRecords", timeout_ms=30000, topics=[{"name": topic, "partitions": [{"partition_index": 0, "offset": 50}]}])
+    assert (deleted.topics[0].partitions[0].error_code, fetch_error(leader, topic, 15)) == (0, OUT_OF_RANGE)
+    quick.commit(topic, 51)
+
+    def gaps():
+        return set(re.findall(r"(\w+) has a gap", cluster.run("weirctl", "health", "--timeout", "30s", check=False).stdout))
+    poll("health reports those that were passed", 60, lambda: gaps() >= {"early", "stopped", "quick"})
+    assert gaps() == {"early", "stopped", "quick"}
+
+    cluster.run("weirctl", "acknowledge", "kafka")
+    cluster.run("weirctl", "acknowledge", "app")
+    cluster.local("restart", "controller-1")
+    poll("the next controller has the lags", 60, lambda: metric(cluster, "weir_flow_waiting", "purging") == [50])
+    expect_throughout(5, lambda: not gaps(), "an acknowledged loss is reported again")
+    Group(kafka, "new").commit(topic, 0)
+    poll("a loss that no controller has seen happen", 60, lambda: gaps() == {"new"})
 
 
 def test_short_lived_groups_are_only_listed(cluster, kafka):

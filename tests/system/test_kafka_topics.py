@@ -1,9 +1,11 @@
 """A stream becomes a Kafka topic by its switch or by CreateTopics, and the rules of streams hold for it."""
 import contextlib
+import os
 import shutil
 import subprocess
 import time
 from pathlib import Path
+from unittest import mock
 
 import pytest
 from confluent_kafka import KafkaException
@@ -265,6 +267,19 @@ def test_what_a_mirror_copies_is_taken_and_enforced(cluster, kafka):
         return f'weir_stream_unbounded_bytes{{stream="{name}"}}' in ctl(cluster, "metrics controller-1").stdout
     assert is_unbounded()
     assert alter(leader, name, (SET, "retention.bytes", str(1 << 40))).error_code == 0 and not is_unbounded()
+
+
+def test_a_value_that_the_last_release_refuses_waits_for_the_upgrade(bin_dir):
+    with Cluster(programs_of("4366f038"), kafka=True, controllers=1, deliveries=0, analysts=0, archivists=0) as cluster, Kafka.of(cluster) as kafka:
+        name = kafka.create_topic()
+        with mock.patch.dict(os.environ, WEIR_HOLD_UPGRADE="true"):
+            for server in reversed(cluster.names()):
+                cluster.local("restart", server, "--bin", bin_dir)
+        connection, larger = kafka.connect(), (SET, "max.message.bytes", "25000000")
+        assert alter(connection, name, (SET, "retention.ms", "-1"), (DELETE, "remote.log.copy.disable", None)).error_code == 0
+        assert "waits for the upgrade" in alter(connection, name, larger).error_message
+        wait_for("the upgrade is finished", 60, lambda: cluster.run(os.path.join(bin_dir, "weirctl"), "upgrade", "finish", check=False).returncode == 0)
+        assert alter(connection, name, larger).error_code == 0
 
 
 def test_the_answers_for_acls_are_those_of_a_kafka_without_an_authorizer(kafka):

@@ -1,6 +1,7 @@
 /* What those who watch a shard are told of it. */
 #include "base/minmax.h"
 #include "broker/stream/shard/archive.h"
+#include "broker/stream/shard/floor.h"
 #include "broker/stream/shard/gaps.h"
 #include "broker/stream/shard/internal.h"
 
@@ -79,13 +80,9 @@ struct shard_refusal shard_last_refusal(const struct shard *shard)
 
 uint64_t shard_removed_end(const struct shard *shard)
 {
-    const uint64_t first = shard_first(shard);
-    if (first > shard->log_start) {
-        return first; /* the floor */
-    }
-    return first == shard->log_start && shard_log_dropped_end_is_exact(shard->log)
-               ? shard_log_dropped_end(shard->log)
-               : 0;
+    const bool is_dropped = /* and not only moved to the archive */
+        shard_first(shard) >= shard->log_start && shard_log_dropped_end_is_exact(shard->log);
+    return max_u64(shard_deleted(shard).offset, is_dropped ? shard_log_dropped_end(shard->log) : 0);
 }
 
 static struct gap_source gap_source_of(const struct shard *shard)
