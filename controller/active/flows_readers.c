@@ -290,7 +290,7 @@ static struct flow_lane partition_lane(const struct flows *all,
     const uint64_t shard = db_shard_id(topic->stream_id, at->shard);
     const struct db_shard *row = watch_shard(c->watch, shard);
     const struct lag_shard *size = lag_find(sizes_lag(c), shard);
-    struct flow_lane lane = {.id = shard,
+    struct flow_lane lane = {.id = db_shard_id(topic->stream_id, at->first_shard),
                              .position = (uint64_t)at->offset,
                              .source = topic->stream,
                              .runner = at->owner[0] != '\0' ? at->owner : NULL,

@@ -445,7 +445,7 @@ static void say_why_partition_is_stuck(struct positions_call *r, const Weir__Kaf
                                        uint32_t stream, Weir__KafkaPositions__Partition *at)
 {
     uint64_t stalled_ms =
-        flows_stalled_ms(r->c, FLOW_KIND(KAFKA), group->name, db_shard_id(stream, at->shard));
+        flows_stalled_ms(r->c, FLOW_KIND(KAFKA), group->name, db_shard_id(stream, at->first_shard));
     const char *text = "";
     if (at->is_unattended && at->records > 0) {
         text = "no member reads it";

@@ -125,18 +125,23 @@ def test_kcat_describes_a_topic_and_hears_what_is_not_built(kafka):
     assert refused.returncode != 0 and "Weir has no transactions" in refused.stderr
 
 
-def test_kafkas_own_tools(kafka, tmp_path):
+def test_kafkas_own_tools(admin, kafka, tmp_path):
     topic, group, config = unique("topic"), unique("group"), tmp_path / "client.properties"
     config.write_text("".join(f"{name}={value}\n" for name, value in kafka.java().items()))
 
-    def tool(name, arguments, code=0):
+    viewer, viewers_config = admin.user(), tmp_path / "viewer.properties"
+    admin.run("weirctl", "iam", "attach", viewer.name, "WeirViewer")
+    viewers_config.write_text("".join(f"{name}={value}\n" for name, value in kafka.as_user(viewer).java().items()))
+
+    def tool(name, arguments, code=0, config=config):
         *lines, answer = session.ask("tool", name, *arguments.split(), "--bootstrap-server", kafka.bootstrap, "--command-config", config)
         assert answer == f"ok {code}", (lines, session.errors[-20:])
         return "\n".join(lines)
 
-    def column(arguments, name):
+    def column(arguments, name, **options):
         """By partition."""
-        head, *rows = (line.split() for line in tool(groups, f"--group {group} {arguments}").splitlines() if line.startswith(("GROUP", group)))
+        head, *rows = (line.split() for line in tool(groups, f"--group {group} {arguments}", **options).splitlines()
+                       if line.startswith(("GROUP", group)))
         return [row[head.index(name)] for row in sorted(rows, key=lambda row: row[head.index("PARTITION")])]
 
     groups, entity = "consumer.group.ConsumerGroupCommand", f"--entity-type topics --entity-name {topic}"
@@ -168,10 +173,14 @@ def test_kafkas_own_tools(kafka, tmp_path):
         when = datetime.fromtimestamp(between, timezone.utc).isoformat(timespec="milliseconds")
         for how, offsets in ("--to-earliest", "00"), ("--to-latest", "52"), (f"--to-datetime {when}", "30"), ("--shift-by 1", "41"):
             assert column(f"--reset-offsets --topic {topic} {how} --execute", "NEW-OFFSET") == list(offsets)
-        assert column("--describe", "LAG") == ["1", "1"]
+        assert column("--describe", "LAG", config=viewers_config) == ["1", "1"]
+        sizes = tool("LogDirsCommand", f"--describe --topic-list {topic}", config=viewers_config).splitlines()[-1]
+        assert sum(replica["size"] > 0 for broker in json.loads(sizes)["brokers"] for replica in broker["logDirs"][0]["partitions"]) >= 6
         session.do("join", "b", topic, group)
         session.wait("the group reads again", lambda: sorted(record[:2] for record in session.of("b", "got")) == [["0", "4"], ["1", "1"]])
         session.do("leave", "b")
+        assert "Successful" in tool(groups, f"--delete-offsets --group {group} --topic {topic}:0")
+        assert len(column("--describe", "LAG")) == 1
         assert "successful" in tool(groups, f"--delete --group {group}")
         assert group not in tool(groups, "--list").split()
         tool("TopicCommand", f"--alter --topic {topic} --partitions 3")
