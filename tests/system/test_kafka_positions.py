@@ -307,7 +307,7 @@ def test_only_the_consumers_that_a_deletion_passes_have_a_gap(own_cluster, own_k
     topic = kafka.create_topic()
     for _ in range(10):
         produce(kafka, topic, [b"x"] * 10)
-    for name, count in ("early", 10), ("done", 100):
+    for name, count in ("early", 10), ("resumed", 30), ("done", 100):
         cluster.run("weir", "consume", name, topic, "--count", str(count))
     Group(kafka, "stopped").commit(topic, 20)
     quick, purging = (Group(kafka, name).join(topic).commit(topic, 10) for name in ("quick", "purging"))
@@ -319,11 +319,12 @@ def test_only_the_consumers_that_a_deletion_passes_have_a_gap(own_cluster, own_k
     deleted = leader.call("DeleteRecords", timeout_ms=30000, topics=[{"name": topic, "partitions": [{"partition_index": 0, "offset": 50}]}])
     assert (deleted.topics[0].partitions[0].error_code, fetch_error(leader, topic, 15)) == (0, OUT_OF_RANGE)
     quick.commit(topic, 51)
+    cluster.run("weir", "consume", "resumed", topic, "--count", "10", check=False)
 
     def gaps():
         return set(re.findall(r"(\w+) has a gap", cluster.run("weirctl", "health", "--timeout", "30s", check=False).stdout))
-    poll("health reports those that were passed", 60, lambda: gaps() >= {"early", "stopped", "quick"})
-    assert gaps() == {"early", "stopped", "quick"}
+    poll("health reports those that were passed", 60, lambda: gaps() >= {"early", "resumed", "stopped", "quick"})
+    assert gaps() == {"early", "resumed", "stopped", "quick"}
 
     cluster.run("weirctl", "acknowledge", "kafka")
     cluster.run("weirctl", "acknowledge", "app")
