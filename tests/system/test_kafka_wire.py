@@ -144,7 +144,7 @@ def test_responses_keep_the_order_of_their_requests(kafka):
     (True, struct.pack(">i", 0) + header(METADATA, 9), "a request has 0 bytes"),
     (False, struct.pack(">i", 65537) + header(36, 1), "a request has 65537 bytes, and may have 8 to 65536"),
     (False, struct.pack(">i", 1 << 20) + header(0, 9), "the client sent Produce without authenticating"),
-], ids=range(9))
+], ids=range(8))
 def test_a_bad_request_closes_its_connection_after_earlier_responses(kafka, cluster, is_known, sent, reason):
     connection = kafka.connect(3, log_in=is_known)
     connection.socket.sendall(framed(header(API_VERSIONS, 0, 9)) + sent + framed(header(API_VERSIONS, 0, 10)))
