@@ -17,6 +17,7 @@ from harness.clients import Administrator
 from harness.cluster import Cluster
 from harness.kafka_clients import Kafka
 from markdown import section
+from old_programs import commit_of, programs_of
 
 COPY = """CREATE INPUT i ("n" INTEGER) FROM STREAM 'source' FORMAT JSON; CREATE STREAM o ("n" INTEGER);
     CREATE PUMP p AS INSERT INTO o SELECT STREAM "n" FROM i; CREATE OUTPUT FROM o TO STREAM 'sink' FORMAT JSON;"""
@@ -274,6 +275,32 @@ def test_a_site_without_the_store_goes_on_until_it_sees_the_claim(archive, other
     restore(new)
     put(new, "orders", "third\n")
     assert new.cluster.run("weir", "get", "orders").stdout.split() == ["saved", "third"]
+
+
+@pytest.mark.skipif(not commit_of("4366f038")[0], reason="it needs that release")
+def test_a_site_of_1_2_ends_no_final_adoption_and_stops_once_upgraded(bin_dir):
+    with archived(programs_of("4366f038"), keep="24h") as old, Cluster(bin_dir, controllers=1, deliveries=0, analysts=0) as other:
+        old.create("orders")
+        old.cluster.create("invoices", 1)
+        put(old, "orders", "saved\n")
+        wait_safe(old)
+        cut_power(old)
+        fetch_state(old)
+        new = restore_beside(old, other)
+        ctl(new, "archive adopt --yes")
+        wait_role(new, "primary")
+        assert "invoices" in new.findings()["restored_empty"]["what"]
+        assert "restored" in ctl(new, "audit --changes --from 1h", check=False).stderr
+
+        start(old)
+        put(old, "orders", "alone\n")
+        new.wait("the old site's states are seen", lambda: put(old, "invoices", "x\n") and new.status()["living_line"])
+        assert not new.status()["needs_adoption"]
+        for name in processes(old):
+            old.cluster.local("restart", name, "--bin", os.path.abspath(bin_dir))
+        lost = old.wait("it is replaced", lambda: old.cluster.run(f"{os.path.abspath(bin_dir)}/weirctl", "site", "lost").stdout,
+                        through=["has not been replaced", "could not be counted"])
+        assert re.search(r"stream +orders +1 ", lost)
 
 
 def test_a_drill_and_a_forged_claim_stop_nothing(archive, other):
