@@ -71,8 +71,7 @@ LAYERS = {
                            "broker/queue/core broker/queue/router lib/team broker/stream/route broker/stream/shard",
     "broker/queue/relay": "proto/schema proto/wire broker/queue/catalog broker/queue/router",
     "broker/queue/router": "lib/aws proto/wire proto/net proto/route proto/schema broker/queue/catalog broker/queue/core broker/stream/history "
-                           "broker/stream/route "
-                           "broker/stream/quota",
+                           "broker/stream/route broker/stream/quota",
     "broker/gateway/keys": "lib/aws proto/schema",
     "broker/gateway": "lib/analytics lib/access lib/aws lib/http lib/iam lib/iam/rights proto/codec proto/net proto/route proto/schema proto/wire "
                       "broker/stream/api broker/queue/catalog broker/queue/router broker/stream/history broker/stream/shard broker/gateway/keys "

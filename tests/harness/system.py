@@ -279,7 +279,7 @@ class System(contextlib.ExitStack):
                     seen.add(finding["code"])
                     self.note(f"health: {finding['what']}")
             allows_loss = any(flow.may_lose for flow in self.flows.values())
-            if allows_loss and any(finding["code"] == "flow_dropping" for finding in health["findings"]):
+            if allows_loss and any(finding["code"] in ("flow_dropping", "restored_empty") for finding in health["findings"]):
                 attempt(lambda: self.ctl("acknowledge", "all"))  # the checkers have judged the loss
             for name in self.may_report_gap:
                 if self.is_named(name, health) and any(finding["code"] == "flow_dropping" for finding in health["findings"]):
