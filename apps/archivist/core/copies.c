@@ -27,6 +27,7 @@ bool copy_is_newer(const struct archive_view *view, const struct archive_object 
 void copies_release(struct copies *copies)
 {
     free(copies->all);
+    buf_release(&copies->head_ends);
 }
 
 static enum status add(struct copies *copies, struct copy copy)
@@ -60,7 +61,11 @@ static enum status note_object(void *context, const char *name, uint64_t bytes)
     object.bytes = min_u64(bytes, ARCHIVE_OBJECT_BYTES);
     const struct copy copy = {.kind = kind == ARCHIVE_PAGE ? COPY_PAGE : COPY_PIECE,
                               .object = object};
-    enum status status = kind == ARCHIVE_HEAD ? STATUS_OK : add(copies, copy);
+    enum status status =
+        kind == ARCHIVE_HEAD
+            ? job_fail(copies->job, buf_append(&copies->head_ends, &object.end, sizeof(object.end)),
+                       name)
+            : add(copies, copy);
     return status == STATUS_OK ? upload_during_repair(copies->job) : status;
 }
 
@@ -159,6 +164,16 @@ size_t copies_search(const struct copies *copies, uint64_t begin)
 {
     ARRAY_SEARCH(size_t, at, copies->count, copies->all[at].object.begin < begin);
     return at;
+}
+
+uint64_t copies_head_end(const struct copies *copies, uint64_t limit)
+{
+    const uint64_t *ends = (const void *)copies->head_ends.data;
+    uint64_t end = 0;
+    for (size_t i = 0; i < copies->head_ends.size / sizeof(*ends); i++) {
+        end = ends[i] <= limit ? max_u64(end, ends[i]) : end;
+    }
+    return end;
 }
 
 bool copies_lack(const struct copies *copies, const struct archive_object *piece)

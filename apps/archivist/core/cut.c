@@ -25,18 +25,27 @@ bool archive_cut_is_better(const char *name, const char *than, const char *state
             ARCHIVE_MUTANT(CUT_WITHOUT_STATE));
 }
 
-/* A line that the cluster does not know may continue the one that it was restored from (A22). */
-uint64_t cut_of_line(const struct archive_job *job, uint64_t line)
+static uint64_t restored_cut(const struct archive_view *view, uint64_t line)
 {
-    const struct archive_view *view = &job->view;
-    if (!view->is_own_log || job->row.state != ARCHIVE_RESTORING || view->old_line_count == 0) {
-        return UINT64_MAX;
-    }
-    line = job_knows_line(job, line) ? line : view->old_lines[0];
     for (size_t i = 0; i < ARCHIVE_CUTS_MAX && view->restored_cuts[i].line != 0; i++) {
         if (view->restored_cuts[i].line == line) {
             return view->restored_cuts[i].time_ms;
         }
     }
     return UINT64_MAX;
+}
+
+/* Repairs keep to it too: after a forced recovery beyond the cut, the old line has other records at the
+ * offsets of the new one. After a restore of only the controllers (A22), several lines have the same
+ * log, so a restore applies its own cut to those that have none. */
+uint64_t cut_of_line(const struct archive_job *job, uint64_t line)
+{
+    const struct archive_view *view = &job->view;
+    if (!view->is_own_log || view->old_line_count == 0 || line == view->line) {
+        return UINT64_MAX;
+    }
+    uint64_t cut_ms = restored_cut(view, line);
+    return cut_ms == UINT64_MAX && job->row.state == ARCHIVE_RESTORING
+               ? restored_cut(view, view->old_lines[0])
+               : cut_ms;
 }

@@ -279,7 +279,8 @@ static void add_known_end(const struct salvage *s, struct archive_tip *tip)
 {
     uint64_t end = max_u64(max_u64(s->known_end, s->copies.newest.end), s->job->view.packed_end);
     if (s->is_cut && s->cut_end >= tip->end && !ARCHIVE_MUTANT(END_BEYOND_CUT)) {
-        end = min_u64(end, s->cut_end);
+        /* A later piece proves no loss before it: it may begin a new chain (A8). */
+        end = max_u64(min_u64(s->known_end, s->cut_end), copies_head_end(&s->copies, s->cut_end));
     }
     if (end > tip->end && !tip->is_sealed && !ARCHIVE_MUTANT(RESTORE_FORGETS_END)) {
         tip->end = end;
