@@ -210,7 +210,7 @@
     X(RETENTION_UNCONFIRMED, 360, "retention stood still: nobody confirmed the clock")             \
     X(TOPIC_BEGAN, 700, "a topic began in a log that had records")                                 \
     X(TOPIC_ENDED, 1800, "a leader counted on although the topic was switched off")                \
-    X(FLOOR_TRUNCATED, 450, "a FLOOR was truncated")                                               \
+    X(FLOOR_TRUNCATED, 220, "a FLOOR was truncated")                                               \
     X(TOPIC_TRIMMED, 450, "a topic was trimmed to its last committed batch")                       \
     X(TOPIC_LED_FROM_ONE, 120, "a leader counted on from the only batch of its log")
 
