@@ -25,6 +25,7 @@ if(SANITIZE STREQUAL thread) # it has none
     return()
 endif()
 add_test(NAME sim/archive COMMAND weir_archive_sim --count 30)
+add_test(NAME sim/archive_ledgers COMMAND weir_archive_sim --ledgers --count 10)
 if(SANITIZE)
     return()
 endif()

@@ -1,4 +1,4 @@
-/* Seeds whose two shards are ledgers (A51, A52, A54). Some batches are snapshots, which raise the floor.
+/* With --ledgers, two shards are ledgers (A51, A52, A54). Some batches are snapshots, which raise the floor.
  * Others are the deletions of messages that the other ledger has stored. A restore must give each ledger
  * all that its last snapshot needs, and no deletion without its copy. */
 #include "tests/sim/archive/world.h"

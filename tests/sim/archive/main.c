@@ -238,8 +238,8 @@ static void release_world(void)
     memset(&world, 0, sizeof(world));
 }
 
-/* False: one of them has never happened. */
-static bool print_situations(void)
+/* False: one of them has never happened. Those of ledgers come last. */
+static bool print_situations(bool of_ledgers)
 {
     static const char *const names[SITUATIONS] = {"pieces",
                                                   "trees of three levels",
@@ -266,7 +266,7 @@ static bool print_situations(void)
     for (size_t i = 0; i < SITUATIONS; i++) {
         printf("%s %llu%s", names[i], (unsigned long long)seen[i],
                i + 1 < SITUATIONS ? ", " : "\n");
-        has_all &= seen[i] > 0;
+        has_all &= seen[i] > 0 || (i >= SEEN_FLOOR) != of_ledgers;
     }
     return has_all;
 }
@@ -294,13 +294,13 @@ int main(int argc, char **argv)
     for (uint64_t seed = values['f']; seed < values['f'] + values['c']; seed++) {
         world.seed = seed;
         world.has_long_repairs = values['l'] != 0;
-        world.has_ledgers = values['q'] != 0 || seed % 12 == 0;
+        world.has_ledgers = values['q'] != 0;
         world.has_trace = values['t'] != 0;
         rng_init(&world.rng, seed);
         run_seed();
         release_world();
     }
-    if (!print_situations() && values['q'] == 0 && values['c'] >= SEEDS_FOR_ALL_SITUATIONS) {
+    if (!print_situations(values['q'] != 0) && values['c'] >= SEEDS_FOR_ALL_SITUATIONS) {
         printf("a situation has never happened\n");
         return 1;
     }
