@@ -65,7 +65,8 @@ def groups():
     yield look("DescribeGroups", DESCRIBE, {"groups": [GROUP]})
     yield look("ListGroups", DESCRIBE, {"states_filter": []}, shows=GROUP)
     for how, rule in {"": USE, " of a viewer": "kinesis_DescribeStreamSummary kafka_topic"}.items():
-        yield look(f"OffsetFetch{how}", f"{DESCRIBE}; {rule}", {"group_id": GROUP, "topics": [{"name": TOPIC, "partition_indexes": [0]}]}, any_action=True)
+        yield look(f"OffsetFetch{how}", f"{DESCRIBE}; {rule}", {"group_id": GROUP, "topics": [{"name": TOPIC, "partition_indexes": [0]}]},
+                   any_action=True)
         yield look(f"OffsetFetch all{how}", f"{DESCRIBE}; {rule}", {"group_id": GROUP, "topics": None}, shows=TOPIC, any_action=True)
     yield request("OffsetDelete", f"{DELETE}; {USE}", {"group_id": GROUP, "topics": [{"name": TOPIC, "partitions": [{"partition_index": 0}]}]})
     yield request("OffsetCommit", f"{ALTER}; {USE}", {"group_id": GROUP, "generation_id_or_member_epoch": -1, "member_id": "", "topics": [

@@ -255,7 +255,8 @@ def test_a_viewer_can_export_lags_and_sizes_and_reads_no_record(cluster, admin, 
     viewer = kafka.as_user(user)
     exporter = KafkaAdminClient(**viewer.kafka_python())
     first = TopicPartition(topic, 0)
-    poll("it gets the group's offsets", 30, lambda: {at: stored.offset for at, stored in exporter.list_group_offsets(group.name)[group.name].items()} == {first: 1})
+    poll("it gets the group's offsets", 30,
+         lambda: {at: stored.offset for at, stored in exporter.list_group_offsets(group.name)[group.name].items()} == {first: 1})
     exporter.close()
     leader = viewer.leader(topic)
 
