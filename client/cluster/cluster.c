@@ -28,6 +28,7 @@ struct cluster *cluster_open(const struct cluster_options *options)
     }
     cluster->loop = options->loop;
     cluster->tls = options->tls;
+    cluster->guard = options->is_foreign ? NULL : cluster_guard;
     rng_init(&cluster->rng, options->seed);
     list_init(&cluster->calls);
     list_init(&cluster->watchers);

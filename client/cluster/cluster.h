@@ -28,6 +28,7 @@ struct cluster_options {
     size_t broker_count;
     uint64_t seed;                               /* for jitter, and for whom to ask first */
     const struct token_file_options *token_file; /* gives `tls` its credentials; or NULL */
+    bool is_foreign; /* not the program's own cluster, so cluster_guard does not apply */
 };
 
 /* Begins to watch the metadata. NULL when out of memory. */

@@ -65,8 +65,8 @@ static bool same_endpoint(const struct endpoint *a, const struct endpoint *b)
 void controllers_learn(struct cluster *cluster)
 {
     const struct route *metadata = cluster->metadata;
-    if (cluster_guard != NULL) {
-        cluster_guard->on_metadata(origin_from_message(route_settings(metadata)->origin));
+    if (cluster->guard != NULL) {
+        cluster->guard->on_metadata(origin_from_message(route_settings(metadata)->origin));
     }
     for (uint32_t i = 0; i < route_controller_count(metadata); i++) {
         const struct route_controller *row = route_controller_at(metadata, i);
@@ -112,8 +112,8 @@ static bool is_usable(const struct cluster *cluster, const struct session *sessi
     if (standing == NULL) {
         return true;
     }
-    if (cluster_guard != NULL) {
-        return cluster_guard->admits(session_peer(session)->name, standing);
+    if (cluster->guard != NULL) {
+        return cluster->guard->admits(session_peer(session)->name, standing);
     }
     return standing->has_brokers || !cluster_has_controller(cluster) ||
            route_broker_count(cluster->metadata) == 0;

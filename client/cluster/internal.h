@@ -61,6 +61,7 @@ struct cluster {
     struct net_tls *tls;
     struct net_reload reload; /* takes renewed certificates and CAs */
     struct rng rng;
+    const struct cluster_guard *guard; /* or NULL */
     bool closing;
 
     struct controller_peer *peers[PEERS_MAX];

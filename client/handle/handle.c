@@ -11,6 +11,7 @@
 #include "base/random.h"
 #include "base/text_file.h"
 #include "base/thread.h"
+#include "client/handle/foreign.h"
 #include "proto/net/act_as.h"
 
 void handle_timer(struct weir_client *client, struct net_timer *timer, uint64_t at_ms,
@@ -242,11 +243,16 @@ NODISCARD static enum status open_tls(const struct weir_options *options,
                            out, error);
 }
 
+/* What only some handles have. */
+struct extras {
+    const struct token_file_options *web;  /* or NULL */
+    const struct net_dial_filter *foreign; /* of client_open_foreign(); or NULL */
+};
+
 NODISCARD static enum weir_status start(struct weir_client *client,
                                         const struct weir_options *options,
                                         const struct weir_credentials *credentials,
-                                        const struct token_file_options *web,
-                                        struct weir_error *error)
+                                        struct extras extras, struct weir_error *error)
 {
     struct endpoint endpoints[BOOTSTRAP_MAX], brokers[BOOTSTRAP_MAX];
     size_t count, broker_count = 0;
@@ -273,7 +279,11 @@ NODISCARD static enum weir_status start(struct weir_client *client,
                                           .brokers = brokers,
                                           .broker_count = broker_count,
                                           .seed = seed,
-                                          .token_file = web};
+                                          .token_file = extras.web,
+                                          .is_foreign = extras.foreign != NULL};
+        if (extras.foreign != NULL) {
+            net_loop_filter_dials(client->loop, *extras.foreign);
+        }
         client->cluster = cluster_open(&cluster);
     }
     if (client->cluster == NULL) {
@@ -288,8 +298,8 @@ NODISCARD static enum weir_status start(struct weir_client *client,
 
 NODISCARD static enum weir_status open_client(const struct weir_options *options,
                                               const struct weir_credentials *credentials,
-                                              const struct token_file_options *web,
-                                              struct weir_client **out, struct weir_error *error)
+                                              struct extras extras, struct weir_client **out,
+                                              struct weir_error *error)
 {
     bool has_certificate = options->cert_file != NULL;
     if (options->bootstrap == NULL || options->ca_file == NULL ||
@@ -307,7 +317,7 @@ NODISCARD static enum weir_status open_client(const struct weir_options *options
     client->forks = host_forks();
     enum weir_status status = host_prepare(error);
     if (status == WEIR_OK) {
-        status = start(client, options, credentials, web, error);
+        status = start(client, options, credentials, extras, error);
     }
     if (status != WEIR_OK) {
         release(client);
@@ -331,7 +341,7 @@ NODISCARD static enum weir_status open_by_token(const struct weir_options *optio
         return handle_error(error, STATUS_INVALID,
                             "AWS_WEB_IDENTITY_TOKEN_FILE is set, but AWS_ROLE_ARN is not");
     }
-    return open_client(options, &none_yet, web, out, error);
+    return open_client(options, &none_yet, (struct extras){.web = web}, out, error);
 }
 
 enum weir_status weir_client_open(const struct weir_options *options, struct weir_client **out,
@@ -345,7 +355,7 @@ enum weir_status weir_client_open(const struct weir_options *options, struct wei
     }
     return credentials.access_key_id != NULL
                ? weir_client_open_as(options, &credentials, out, error)
-               : open_client(options, &credentials, NULL, out, error);
+               : open_client(options, &credentials, (struct extras){0}, out, error);
 }
 
 enum weir_status weir_client_open_as(const struct weir_options *options,
@@ -356,7 +366,16 @@ enum weir_status weir_client_open_as(const struct weir_options *options,
         return handle_error(error, STATUS_INVALID,
                             "an access key needs both its id and its secret");
     }
-    return open_client(options, credentials, NULL, out, error);
+    return open_client(options, credentials, (struct extras){0}, out, error);
+}
+
+enum weir_status client_open_foreign(const struct weir_options *options,
+                                     const struct weir_credentials *credentials,
+                                     struct net_dial_filter filter, struct weir_client **out,
+                                     struct weir_error *error)
+{
+    CHECK(credentials->access_key_id != NULL && credentials->secret_access_key != NULL);
+    return open_client(options, credentials, (struct extras){.foreign = &filter}, out, error);
 }
 
 enum weir_status weir_client_set_credentials(struct weir_client *client,

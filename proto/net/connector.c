@@ -101,6 +101,10 @@ static void on_writable(uv_poll_t *poll, int status, int events)
 static int start_attempt(struct connector *connector, uint8_t index)
 {
     const struct addrinfo *address = connector->addresses[index];
+    const struct net_dial_filter *filter = &connector->loop->dial_filter;
+    if (filter->allows != NULL && !filter->allows(address->ai_addr, filter->context)) {
+        return EACCES;
+    }
     descriptors_keep_standard(); /* a program may close them at any time */
     AUTO(close_fd)
     int fd = socket(address->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -211,4 +215,9 @@ struct connector *connector_start(struct net_loop *loop, const char *host, uint1
 void connector_avoid(struct net_loop *loop, struct connector_choice choice)
 {
     loop->first_address[choice.slot] = (uint8_t)(choice.index + 1);
+}
+
+void net_loop_filter_dials(struct net_loop *loop, struct net_dial_filter filter)
+{
+    loop->dial_filter = filter;
 }

@@ -75,6 +75,7 @@ struct net_loop {
     struct net_stats stats;
     struct handshakes *handshakes; /* NULL: nobody is served on this loop */
 
+    struct net_dial_filter dial_filter;
     uint8_t first_address[UINT8_MAX + 1]; /* connector.c: by the hash of a name and port */
 
     uint64_t trace_second;

@@ -33,6 +33,14 @@ struct uv_loop_s *net_loop_uv(struct net_loop *loop);
 uint64_t net_loop_process(const struct net_loop *loop);
 /* Of TCP's handshake, on the connection that was dialled last; 0 before the first. Any thread. */
 uint32_t net_loop_round_trip_ms(const struct net_loop *loop);
+/* Which addresses a loop may dial. It is asked on the loop's thread, after a name has been resolved. An
+ * address that it refuses fails with "permission denied". */
+struct sockaddr;
+struct net_dial_filter {
+    bool (*allows)(const struct sockaddr *address, void *context); /* NULL: all */
+    void *context;
+};
+void net_loop_filter_dials(struct net_loop *loop, struct net_dial_filter filter);
 /* Around a request to libuv: the loop is not freed before it has ended. */
 void net_loop_hold(struct net_loop *loop);
 void net_loop_release(struct net_loop *loop);

@@ -201,6 +201,7 @@ OTHERS = {
     ("docs/operating/disks.md", "data-dir"): "a broker's configuration: tests/integration/disks.py",
     ("docs/using/from-aws.md", "account-id"): "needs a new cluster: tests/system/test_moving.py",
     ("docs/using/from-aws.md", "# usage"): "needs KCL: tests/system/test_moving.py",
+    ("docs/using/edge.md", ""): "needs two clusters: tests/system/test_edge.py",
     ("docs/using/iceberg.md", ""): "needs a catalog and readers: tests/system/test_iceberg_api.py",
     ("docs/reference/sql-updates.md", "warning: the update drains"): "is output: tests/system/test_sql_closed.py",
     ("docs/internals/sql-update-cases.md", "the update has rebuilt"): "is output: tests/system/test_sql_left_out.py",

@@ -17,6 +17,8 @@
 #include "lib/delivery/spec/usable.h"
 #include "lib/record/time_pattern.h"
 
+enum { INTO_INTERVAL_MS = 1000 }; /* the default for another cluster */
+
 /* ---- options ---- */
 
 static enum status take_text(const char *option, const char *name, char *out, size_t size,
@@ -164,6 +166,7 @@ static enum status take_texts(const struct program *program, struct spec *out, s
         {values_text(&values, "--time-format"), "--time-format", out->time_formats,
          sizeof(out->time_formats)},
         {given->table, "--table", out->table, sizeof(out->table)},
+        {values_text(&values, "--into"), "--into", out->into, sizeof(out->into)},
         {values_text(&values, "--unique-keys"), "--unique-keys", out->unique_keys,
          sizeof(out->unique_keys)},
         {values_text(&values, "--partition-by"), "--partition-by", out->partition_by,
@@ -399,6 +402,14 @@ int delivery_define(struct program *program, const char *name, struct spec *spec
     int code = delivery_take_invoke(program, what == WEIR_DEFINE_CREATE, spec);
     if (code != EXIT_CODE_OK) {
         return code;
+    }
+    if (args_given(&program->args, "--into", 0) != NULL && spec->into[0] == '\0') {
+        if (what != WEIR_DEFINE_CREATE) { /* its waiting records were read without their keys */
+            return program_fail(
+                program, WEIR_INVALID,
+                "an update cannot turn %s to another cluster: create a new delivery", name);
+        }
+        spec->interval_ms = INTO_INTERVAL_MS;
     }
     if (take_options(program, spec, &why) != STATUS_OK) {
         return program_fail(program, WEIR_INVALID, "%s", why.text);

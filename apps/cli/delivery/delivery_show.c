@@ -296,13 +296,28 @@ static void print_invocations(const struct weir_definition *row, const struct vi
     (void)printf("  version     %u\n  workers     %zu\n", row->version, view->workers);
 }
 
+static void print_forwarding(const struct weir_definition *row, const struct view *view)
+{
+    const struct spec *spec = &view->spec;
+    (void)printf("  stream      %s\n  target      %s, stream %s\n", spec->source, spec->target,
+                 spec->into);
+    (void)printf("  sent        after %.1f s; %s\n", (double)spec->interval_ms / 1000,
+                 format_name(spec->format));
+    (void)printf("  version     %u, run %u\n  workers     %zu, with %llu shards\n", row->version,
+                 row->run, view->workers, (unsigned long long)view->sum.shards);
+}
+
 static void print_view(const struct weir_definition *row, const struct view *view)
 {
     const struct report *sum = &view->sum;
     char behind[TEXT_SIZE_BYTES], counts[FLOW_COUNTS_TEXT_BYTES];
     text_size(sum->behind_bytes, behind);
     (void)printf("%s: %s\n", row->name, view->state);
-    (view->spec.invokes ? print_invocations : print_objects)(row, view);
+    if (view->spec.into[0] != '\0') {
+        print_forwarding(row, view);
+    } else {
+        (view->spec.invokes ? print_invocations : print_objects)(row, view);
+    }
     (void)printf("  records     %s\n", flow_counts_text(&view->counts, counts));
     if (view->counts.reason[0] != '\0') {
         (void)printf("  reason      %s\n", view->counts.reason);

@@ -168,7 +168,7 @@ static enum status add_sorted(const struct arrival *a, struct bytes data)
     enum status status =
         group == NULL ? STATUS_NO_MEMORY
                       : bundle_add(a->bundle, group, data, delimiter_behind(spec, data), a->item);
-    return status == STATUS_OK && spec->invokes
+    return status == STATUS_OK && (spec->invokes || spec->into[0] != '\0')
                ? bundle_add_partition_key(a->bundle, group, a->partition_key)
                : status;
 }

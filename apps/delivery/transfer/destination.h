@@ -21,7 +21,7 @@ struct destination {
     const char *failure_type; /* of the records that it refuses: FAILED_..., in record/failure.h */
     Weir__FlowIncrement__Destination metric; /* for the names of Firehose's metrics */
     const char *rejection_hint;              /* what to do about a rejected record; or NULL */
-    bool counts_files;  /* it counts the files that it writes, and so a request counts as none */
+    bool counts_files;  /* it counts its own objects, if any; else each request counts as one */
     bool knows_commits; /* after a failed commit, progress.may_be_committed says what is in doubt */
     bool bisects;       /* a batch that fails is halved, and only single records are given up */
 

@@ -77,6 +77,7 @@ static const struct field fields[] = {
     CHOICE("delimit", delimit, delimit_words),
     TEXT(delimiter),
     TEXT(table),
+    TEXT(into),
     CHOICE("rotation", rotation, rotation_words),
     FLAG(no_ids),
     FLAG(envelopes),

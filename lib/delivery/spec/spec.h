@@ -121,6 +121,7 @@ struct spec {
 
     /* Of targets that take records and not objects. */
     char table[SPEC_TABLE_BYTES]; /* of a database; of a search service: the index */
+    char into[SPEC_NAME_BYTES];   /* of another cluster: the stream */
     enum spec_rotation rotation;
     bool no_ids;       /* documents get ids of the search service's own */
     bool envelopes;    /* to Splunk: the records are its events already */

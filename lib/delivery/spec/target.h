@@ -84,16 +84,18 @@ struct spec;
 /* What a destination can do, and what its definitions must satisfy. Code outside a destination asks
  * these, and does not compare types. */
 struct target_traits {
-    bool has_objects;      /* it keeps objects under their names; all others take records */
-    bool is_local;         /* those objects are files below `path` */
-    bool has_buckets;      /* they are in an S3 store, whose keys can also sign for other targets */
-    bool is_database;      /* it speaks PostgreSQL's protocol */
-    bool is_catalog;       /* it names tables whose files are elsewhere: REST at `url`, or `path` */
-    bool is_function;      /* it can be invoked, and can transform records */
-    bool needs_table;      /* a delivery must name a table or an index */
+    bool has_objects; /* it keeps objects under their names; all others take records */
+    bool is_local;    /* those objects are files below `path` */
+    bool has_buckets; /* they are in an S3 store, whose keys can also sign for other targets */
+    bool is_database; /* it speaks PostgreSQL's protocol */
+    bool is_catalog;  /* it names tables whose files are elsewhere: REST at `url`, or `path` */
+    bool is_function; /* it can be invoked, and can transform records */
+    bool has_streams; /* a delivery names one with `into`, and records keep their partition keys */
+    bool needs_table; /* a delivery must name a table or an index */
     bool manages_table;    /* workers create and alter the table, and replace its rows by keys */
     bool stages_in_backup; /* it loads files from the backup's store, and gets that store's keys */
     bool takes_api_keys; /* requests carry SigV4 if it has a region, or a secret alone as ApiKey */
+    uint32_t command_version; /* its definitions wait until the cluster has reached that; or 0 */
 
     /* All return INVALID with a sentence, and only the first one must be set. */
     enum status (*check)(const struct target *target, struct error *error); /* of stored ones too */

@@ -183,6 +183,10 @@ enum status spec_check_target(const struct spec *spec, enum target_type type, st
         return error_set(error, STATUS_INVALID,
                          "--unique-keys applies only to PostgreSQL and Iceberg tables");
     }
+    if (spec->into[0] != '\0' && !traits->has_streams) {
+        return error_set(error, STATUS_INVALID,
+                         "--into applies only to a target that was created with --weir");
+    }
     return traits->check_spec != NULL ? traits->check_spec(spec, error) : STATUS_OK;
 }
 

@@ -1,0 +1,326 @@
+"""Deliveries from edges into a stream of another cluster, the centre."""
+import collections
+import contextlib
+import json
+import os
+import re
+import signal
+from unittest import mock
+
+import pytest
+
+from harness import Administrator, Cluster, wait_for
+from harness.base import FAKETIME, CommandFailed, wait_until
+from harness.clients import unique
+from harness.feeder import Feeder
+from harness.flows import crash, expect_counts
+from harness.network import HUB
+from markdown import blocks
+from old_programs import programs_of, releases
+
+KEYS = 23
+TWICE = "may have stored records twice"
+
+
+def small_cluster(bin_dir, deliveries):
+    return Cluster(bin_dir, controllers=1, deliveries=deliveries, analysts=0, archivists=0, controller_settings=["lease-term=3s"])
+
+
+@pytest.fixture(scope="module")
+def centre(bin_dir):
+    with small_cluster(bin_dir, 0) as running:
+        yield running
+
+
+@pytest.fixture(scope="module")
+def edge(bin_dir):
+    with small_cluster(bin_dir, 2) as running:
+        yield running
+
+
+@contextlib.contextmanager
+def frozen(cluster, names):
+    pids = [cluster.pid(name) for name in names]
+    try:
+        for pid in pids:
+            os.kill(pid, signal.SIGSTOP)
+        yield
+    finally:
+        for pid in pids:
+            os.kill(pid, signal.SIGCONT)
+
+
+def bytes_read(pid):
+    """From its sockets and files."""
+    with open(f"/proc/{pid}/io", encoding="ascii") as file:
+        return int(re.search(r"rchar: (\d+)", file.read())[1])
+
+
+class Link:
+    """A stream at the edge and its delivery, all of one name, into the stream `into` of the centre."""
+
+    def __init__(self, edge, centre, *options, into=None, shards=2, starts=True):
+        self.edge, self.centre, self.name, self.count = edge, centre, unique("up"), 0
+        self.into = into or self.name
+        edge.create(self.name, shards)
+        if not into:
+            centre.create(self.into, shards)
+        self.key = centre.json("weirctl", "key", "create", self.name, "--no-policy")
+        centre.run("weirctl", "iam", "allow", self.name, "put", self.into)
+        self.target("create")
+        if starts:
+            self.create(*options)
+
+    def target(self, verb, address=None, ca=None, secret=None, check=True):
+        secret = self.key["secret_access_key"] if secret is None else secret
+        return self.edge.run("weirctl", "delivery", "target", verb, self.name, "--weir", address or self.centre.env["WEIR_BOOTSTRAP"],
+                             "--ca-file", ca or self.centre.env["WEIR_CA"], "--user", self.key["access_key_id"],
+                             env=self.edge.env | {"WEIR_ENDPOINT_KEY": secret}, check=check)
+
+    def delivery(self, verb, *words, check=True):
+        return self.edge.run("weirctl", "delivery", verb, self.name, *words, check=check)
+
+    def create(self, *options, check=True):
+        return self.delivery("create", "--stream", self.name, "--target", self.name, "--into", self.into, *options, check=check)
+
+    def line(self, number, pad=0):
+        return json.dumps({"key": f"{self.name}-{number % KEYS}", "n": number, "pad": "x" * pad})
+
+    def put(self, count, pad=0):
+        lines = "".join(self.line(number, pad) + "\n" for number in range(self.count, self.count + count))
+        self.edge.run("weir", "put", self.name, "--key-field", "key", stdin=lines)
+        self.count += count
+
+    def arrived(self):
+        """The numbers of each partition key, in the order of the centre's stream."""
+        found = collections.defaultdict(list)
+        for line in self.centre.run("weir", "get", self.into, "--from", "oldest", "--quiet").stdout.splitlines():
+            row = json.loads(line)
+            if row["key"].startswith(self.name + "-"):
+                found[row["key"]].append(row["n"])
+        return found
+
+    def total(self):
+        return sum(map(len, self.arrived().values()))
+
+    def expect_all(self, times=1):
+        wanted = {f"{self.name}-{key}": list(range(key, self.count, KEYS)) * times for key in range(KEYS)}
+        wait_until(lambda: self.total() >= self.count * times, 90, lambda: f"{self.total()} of {self.count}: {self.problem()}", every=1)
+        assert self.arrived() == wanted
+
+    @contextlib.contextmanager
+    def unacknowledged(self):
+        """Meanwhile the centre, with one shard, has records that it cannot commit. It commits them afterwards."""
+        self.put(KEYS)
+        self.expect_all()
+        leader = self.centre.shards(self.into)[0]["leader"]
+        before = bytes_read(self.centre.pid(leader))
+        with frozen(self.centre, [name for name in self.centre.names() if name != leader]):
+            self.put(3000, pad=2000)  # more than a producer has on its way
+            wait_for("the leader has some", 30, lambda: bytes_read(self.centre.pid(leader)) > before + 500_000)
+            yield
+
+    def problem(self):
+        found = re.search(r"problem +(.*)", self.delivery("describe").stdout)
+        return found[1] if found else ""
+
+    def expect_test(self, pattern):
+        def said():
+            result = self.delivery("test", check=False)
+            return f"{result.returncode} {result.stdout}{result.stderr}"
+        wait_until(lambda: re.search(pattern, said(), re.S), 30, said, every=1)
+
+
+@pytest.mark.main
+def test_the_guide(edge, centre, tmp_path):
+    at_centre, at_edge, read, output = (block.text for block in blocks("docs/using/edge.md"))
+
+    def typed(cluster, text):
+        return cluster.run("bash", "-ec", f"cd {tmp_path}\n" + text.replace("centre.example:7301", centre.env["WEIR_BOOTSTRAP"])).stdout
+    typed(centre, at_centre)
+    typed(edge, at_edge)
+    wait_until(lambda: typed(centre, read) == output, 30, lambda: typed(centre, read), every=0.5)
+    expect_counts(edge, "delivery/up", delivered=1)
+    assert "centre, stream all-readings" in edge.run("weirctl", "delivery", "describe", "up").stdout
+
+
+def test_kills_and_reshards_on_both_sides(edge, centre):
+    link = Link(edge, centre, "--interval", "0ms", "--compression", "zstd")
+    faults = [lambda: crash(edge, "delivery-1", "delivery-2"),
+              lambda: centre.run("weirctl", "stream", "reshard", link.into, "4"),
+              lambda: crash(centre, "broker-1", "broker-2"),
+              lambda: edge.run("weirctl", "stream", "reshard", link.name, "3"),
+              lambda: crash(edge, "delivery-1", "broker-1"),
+              lambda: (centre.run("weirctl", "stream", "reshard", link.into, "2"), crash(edge, "delivery-1", "delivery-2")),
+              lambda: crash(centre, "controller-1", "broker-3"),
+              lambda: edge.run("weirctl", "stream", "reshard", link.name, "2")]
+    with Feeder(edge, link.name, 300, lambda number: link.line(number, 300), "--key-field", "key") as feeder:
+        for fault in faults:
+            before = link.total()
+            wait_until(lambda before=before: link.total() > before + 300, 90, link.problem, every=0.5)
+            fault()
+    link.count = feeder.count
+    link.expect_all()
+    expect_counts(edge, f"delivery/{link.name}", delivered=link.count)
+    assert link.total() == link.count
+
+
+def test_a_window_that_is_half_stored_follows_a_split_and_a_merge(edge, centre):
+    link = Link(edge, centre, shards=1)
+    with link.unacknowledged():
+        for name in edge.workers("delivery"):
+            edge.local("kill", name)
+    wait_for("a part is stored", 60, lambda: link.total() > KEYS)
+    for shards in "3", "2":
+        centre.run("weirctl", "stream", "reshard", link.into, shards)
+    assert link.total() < link.count
+    for name in edge.workers("delivery"):
+        edge.local("start", name)
+    link.expect_all()
+    expect_counts(edge, f"delivery/{link.name}", delivered=link.count)
+    assert link.total() == link.count
+
+
+def test_equal_offsets_are_no_repeats(bin_dir, edge, centre):
+    """Of another edge, of a rewind, and of a delivery that is created again."""
+    link = Link(edge, centre)
+    with small_cluster(bin_dir, 1) as other_edge:
+        other = Link(other_edge, centre, into=link.into)
+        for each in link, other:
+            each.put(500)
+        for each in link, other:
+            each.expect_all()
+    expect_counts(edge, f"delivery/{link.name}", delivered=500)
+    link.delivery("rewind", "--from", "trim-horizon", "--yes")
+    link.expect_all(times=2)
+    link.delivery("delete", "--yes")
+    link.create()
+    link.expect_all(times=3)
+
+
+def test_records_keep_their_bytes_and_keys(edge, centre):
+    link = Link(edge, centre, shards=1)
+    records = [("empty", b""), ("schlüssel", bytes(range(256))), ("line", b"a\n"), ("large", os.urandom(1000 * 1000))]
+    kinesis = Administrator(edge).kinesis
+    for key, data in records:
+        kinesis.put_record(StreamName=link.name, PartitionKey=key, Data=data)
+    edge.run("weir", "put", link.name, "--key", "many", "--aggregate", stdin="1\n2\n3\n")
+    expect_counts(edge, f"delivery/{link.name}", delivered=7)
+    kinesis = Administrator(centre).kinesis
+    iterator = kinesis.get_shard_iterator(StreamName=link.into, ShardId="shardId-000000000000", ShardIteratorType="TRIM_HORIZON")["ShardIterator"]
+    found = [(record["PartitionKey"], record["Data"]) for record in kinesis.get_records(ShardIterator=iterator)["Records"]]
+    assert found == records + [("many", data) for data in (b"1", b"2", b"3")]
+
+
+def test_each_mistake_is_named_and_loses_nothing(edge, centre):
+    link = Link(edge, centre, starts=False)
+    for options, said in [(("--split", "json"), "--split does not apply"), (("--retry", "1m"), "--retry does not apply"),
+                          (("--compression", "gzip"), "zstd or none")]:
+        assert said in link.create(*options, check=False).stderr
+    assert "--into STREAM" in link.delivery("create", "--stream", link.name, "--target", link.name, check=False).stderr
+    assert "WEIR_ENDPOINT_KEY" in link.target("update", secret="", check=False).stderr
+    assert "--ca-file" in link.target("update", ca=os.devnull, check=False).stderr
+    assert "--weir" in link.target("update", address="https://centre.example", check=False).stderr
+
+    link.target("update", secret="wrong")
+    link.create()
+    link.put(100)
+    link.expect_test(r"^[^0].*(signature|access key)")
+    link.target("update", ca=edge.env["WEIR_CA"])
+    link.expect_test(r"^[^0].*certificate")
+    centre.run("weirctl", "iam", "revoke", link.name, "put", link.into)
+    centre.run("weirctl", "iam", "allow", link.name, "read", link.into)
+    link.target("update")
+    link.expect_test(r"^[^0].*kinesis:PutRecords")
+    wait_until(lambda: "kinesis:PutRecords" in link.problem(), 30, link.problem, every=1)
+    assert link.total() == 0
+    centre.run("weirctl", "iam", "allow", link.name, "put", link.into)
+    link.expect_test(r"^0")
+    link.expect_all()
+
+
+def test_waiting_records_follow_a_corrected_name_with_their_keys(edge, centre):
+    link = Link(edge, centre, starts=False)
+    link.delivery("create", "--stream", link.name, "--target", link.name, "--into", "typo")
+    link.put(100)
+    wait_until(lambda: "typo" in link.problem(), 30, link.problem, every=1)
+    link.delivery("update", "--into", link.into)
+    link.expect_all()
+    assert len(centre.run("weir", "get", link.into, "--from", "oldest", "--key", f"{link.name}-0").stdout.splitlines()) == 5
+
+
+def test_a_worker_connects_to_its_own_host_only_if_the_target_has_that_address(bin_dir, centre):
+    with small_cluster(bin_dir, 1) as edge:
+        edge.configure("delivery-1", "allow = ::1")
+        link = Link(edge, centre)
+        link.expect_test(r"^0")
+        link.target("update", address=centre.env["WEIR_BOOTSTRAP"].replace("127.0.0.1", "127.1"))  # resolves to the same centre
+        link.expect_test(r"^[^0].*may not connect to")
+
+
+def test_a_stream_is_not_delivered_into_itself(edge):
+    name = unique("circle")
+    edge.create(name, 1)
+    link = Link(edge, edge, into=name, starts=False)
+    link.delivery("create", "--stream", name, "--target", link.name, "--into", name)
+    link.expect_test(r"^[^0].*own source")
+
+
+def test_health_names_a_silent_centre(edge, centre):
+    link = Link(edge, centre)
+    link.put(100)
+    link.expect_all()
+    with frozen(centre, centre.names()):
+        link.put(100)
+        wait_until(lambda: f"the cluster of target {link.name}" in edge.run("weirctl", "health", check=False).stdout, 120,
+                   lambda: edge.run("weirctl", "health", check=False).stdout, every=2)
+    link.expect_all()
+
+
+@pytest.mark.parametrize("hours", [5, 25])
+def test_an_outage_in_the_middle_of_a_window(bin_dir, hours):
+    with small_cluster(bin_dir, 0) as centre, small_cluster(bin_dir, 1) as edge:
+        link = Link(edge, centre, shards=1)
+        for cluster in edge, centre:
+            cluster.run("weirctl", "stream", "retention", link.name, "7d")
+        with link.unacknowledged():
+            edge.local("kill", "delivery-1")
+        wait_for("a part is stored", 60, lambda: link.total() > KEYS)
+        assert link.total() < link.count
+        with mock.patch.dict(os.environ, LD_PRELOAD=FAKETIME, FAKETIME=f"+{hours}h", FAKETIME_DONT_FAKE_MONOTONIC="1", FAKETIME_FORCE_MONOTONIC_FIX="0"):
+            for cluster in centre, edge:
+                cluster.local("down")
+                cluster.local("up", "--bin", cluster.bin)
+        if hours < 24:
+            link.expect_all()
+            assert TWICE not in edge.log("delivery-1")
+        else:
+            wait_until(lambda: TWICE in edge.run("weirctl", "health", check=False).stdout, 60, link.problem, every=1)
+            wait_for("nothing is missing", 60, lambda: len({n for numbers in link.arrived().values() for n in numbers}) == link.count)
+
+
+def test_it_waits_for_the_end_of_an_upgrade(bin_dir, centre):
+    with small_cluster(programs_of(releases()[-1]), 0) as edge:
+        with mock.patch.dict(os.environ, WEIR_HOLD_UPGRADE="true"):
+            for name in reversed(edge.names()):
+                edge.local("restart", name, "--bin", bin_dir)
+        edge.env["PATH"] = bin_dir + os.pathsep + edge.env["PATH"]
+        with pytest.raises(CommandFailed, match="upgrade finish"):
+            Link(edge, centre)
+        wait_for("the upgrade is finished", 60, lambda: edge.run("weirctl", "upgrade", "finish", check=False).returncode == 0)
+        Link(edge, centre)
+
+
+@pytest.mark.site
+def test_a_far_link_with_loss_that_breaks(bin_dir, site):
+    with mock.patch.dict(os.environ, WEIR_TEST_BASE_PORT="7600"), small_cluster(bin_dir, 1) as edge:
+        link = Link(edge, site)
+        site.far_clients(80, loss=0.01)
+        with Feeder(edge, link.name, 200, link.line, "--key-field", "key") as feeder:
+            wait_for("records arrive", 60, link.total)
+            for name in site.names():
+                site.network.deafen(name, HUB)
+            wait_for("the delivery says that it waits", 90, link.problem)
+            site.network.heal()
+        link.count = feeder.count
+        link.expect_all()
