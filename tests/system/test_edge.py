@@ -9,6 +9,8 @@ from unittest import mock
 
 import pytest
 
+from archive_restore import fetch_state, lose, restore, wait_safe
+from archived import archived
 from harness import Administrator, Cluster, wait_for
 from harness.base import FAKETIME, CommandFailed, wait_until
 from harness.clients import unique
@@ -198,6 +200,27 @@ def test_equal_offsets_are_no_repeats(bin_dir, edge, centre):
     link.expect_all(times=3)
 
 
+def test_a_restored_edge_loses_no_new_record(bin_dir, centre):
+    """The centre has more records than the edge's archive, so their offsets are behind the restored end."""
+    with archived(bin_dir, keep="24h", deliveries=1, controller_settings=["lease-term=3s"]) as archive:
+        edge = archive.cluster
+        link = Link(edge, centre, shards=1)
+        edge.run("weirctl", "stream", "archive", link.name, "--allow-clear")
+        link.put(100)
+        expect_counts(edge, f"delivery/{link.name}", delivered=100)
+        wait_safe(archive)
+        for name in edge.workers("archivist"):
+            edge.local("kill", name)
+        link.put(500)
+        link.expect_all()
+        lose(edge)()
+        fetch_state(archive)
+        restore(archive)
+        link.put(100)
+        wait_for("the delivery is resumed", 90, lambda: link.delivery("resume", check=False).returncode == 0)
+        wait_until(lambda: {n for numbers in link.arrived().values() for n in numbers} == set(range(link.count)), 90, link.problem, every=1)
+
+
 def test_records_keep_their_bytes_and_keys(edge, centre):
     link = Link(edge, centre, shards=1)
     records = [("empty", b""), ("schlüssel", bytes(range(256))), ("line", b"a\n"), ("large", os.urandom(1000 * 1000))]
@@ -301,10 +324,12 @@ def test_an_outage_in_the_middle_of_a_window(bin_dir, hours):
 
 def test_it_waits_for_the_end_of_an_upgrade(bin_dir, centre):
     with small_cluster(programs_of(releases()[-1]), 0) as edge:
+        edge.env["PATH"] = bin_dir + os.pathsep + edge.env["PATH"]
+        with pytest.raises(CommandFailed, match="waits for the upgrade"):
+            Link(edge, centre)
         with mock.patch.dict(os.environ, WEIR_HOLD_UPGRADE="true"):
             for name in reversed(edge.names()):
                 edge.local("restart", name, "--bin", bin_dir)
-        edge.env["PATH"] = bin_dir + os.pathsep + edge.env["PATH"]
         with pytest.raises(CommandFailed, match="upgrade finish"):
             Link(edge, centre)
         wait_for("the upgrade is finished", 60, lambda: edge.run("weirctl", "upgrade", "finish", check=False).returncode == 0)
