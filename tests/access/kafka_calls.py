@@ -42,7 +42,8 @@ def topics():
         yield look(f"Metadata {how}", "kinesis_ListShards kafka_topic", {"topics": wanted}, shows=TOPIC if wanted is None else "", any_action=True)
     yield request("CreateTopics", "kinesis_CreateStream new_stream", {"timeout_ms": 20000, "topics": [
         {"name": "{new_stream}", "num_partitions": 1, "replication_factor": -1, "assignments": [], "configs": []}]})
-    yield request("CreatePartitions", "kinesis_UpdateShardCount kafka_topic", {"timeout_ms": 20000, "topics": [{"name": TOPIC, "count": 3, "assignments": None}]})
+    yield request("CreatePartitions", "kinesis_UpdateShardCount kafka_topic",
+                  {"timeout_ms": 20000, "topics": [{"name": TOPIC, "count": 3, "assignments": None}]})
     for how, wanted in {"by name": {"name": TOPIC}, "by ID": {"name": None, "topic_id": topic_id}}.items():
         yield request(f"DeleteTopics {how}", "kinesis_DeleteStream kafka_topic", {"timeout_ms": 20000, "topics": [wanted]})
     yield request("DeleteRecords", "kinesis_DecreaseStreamRetentionPeriod kafka_topic",

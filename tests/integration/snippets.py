@@ -140,6 +140,7 @@ TYPED = [
     Typed("docs/using/functions.md", "weirctl delivery target create", "resizing cat.png", ends=False),
     Typed(KAFKA, "weir dev", run=ON_A_FREE_PORT.replace('exec weir "$@"', 'exec weir "$@" --kafka-port 0')),
     Typed(KAFKA, "weirctl stream create"),
+    Typed(KAFKA, "weirctl stream reshard"),
     Typed(KAFKA, "import", run=f". ./billing.env; {PYTHON}"),
     Typed("docs/using/kinesis.md", "import boto3", before="weir stream create orders", run=PYTHON),
     Typed("docs/using/kinesis.md", "import { KinesisClient", "shardId-", run="cp typed typed.mjs && node typed.mjs"),

@@ -1,5 +1,6 @@
 """A Kafka topic grows by splits, and each partition is then a chain of shards."""
 import collections
+import concurrent.futures
 import contextlib
 import itertools
 import shutil
@@ -135,6 +136,12 @@ def test_what_create_partitions_refuses(cluster, kafka):
     assert grow(3, validate_only=True) == 0 and open_shards(cluster, topic) == [0, 1]
     assert [grow(3), grow(11)] == [0, 0] and len(open_shards(cluster, topic)) == 11
     assert [Partition(kafka, topic, index).produce([b"x"]) for index in range(11)] == [0] * 11
+
+
+def test_a_topic_grows_by_hundreds(kafka):
+    Partition(kafka, topic := kafka.create_topic()).produce([b"first"])
+    assert contents(Partition(kafka, kafka.grow(topic, 200))) == {0: b"first"}
+    assert Partition(kafka, topic, 199).produce([b"last"]) == 0
 
 
 def test_automatic_topics_have_the_configured_partitions(bin_dir):
@@ -273,6 +280,15 @@ def test_other_clients_write_and_read_across_a_split(cluster, kafka, client):
         session.do("join", "late", topic, unique("group"))
         session.wait("a new group has all", lambda: len(session.of("late", "got")) >= 33)
         assert got("late")[:3] == wanted and {record[0] for record in session.of("late", "got")} == {"0", "1", "2"}
+
+        sent = []
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            splits = pool.submit(lambda: [split(cluster, kafka, topic, n % 3) for n in range(12)])
+            while not splits.done():
+                sent += (values := [f"during{len(sent) + n}" for n in range(2000)])
+                session.do("write", topic, "none", *(word for value in values for word in (value, value)))
+            splits.result()
+    assert sorted(value for value in cluster.run("weir", "get", topic, "--quiet").stdout.split() if value.startswith("during")) == sorted(sent)
 
 
 # ---- what goes by partitions ----

@@ -83,7 +83,7 @@ void cluster_open(struct world *w);
 void cluster_close(struct world *w);
 void cluster_grow(struct world *w);
 /* The shard's split takes its next step, if it has one. */
-void cluster_advance(struct world *w, uint32_t shard);
+void cluster_advance(struct world *w, uint32_t number);
 void cluster_trouble(struct world *w);
 void cluster_send_image(struct world *w, uint32_t broker);
 

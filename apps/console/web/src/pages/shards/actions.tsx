@@ -4,7 +4,7 @@ import { Action } from "@/ui/Action";
 import { Field } from "@/ui/Field";
 
 export function Reshard({ stream, shards, isTopic }: { stream: string; shards: number | null; isTopic: boolean }) {
-  const outcome = isTopic ? "Each new shard is a new partition, and none can be removed." : "They get equal hash ranges.";
+  const outcome = isTopic ? "A topic can only get more partitions." : "They get equal hash ranges.";
   return (
     <Action
       label="Reshard"
