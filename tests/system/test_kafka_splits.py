@@ -124,6 +124,17 @@ def test_a_retry_is_recognized_across_splits(cluster, kafka):
 
 
 @pytest.mark.main
+def test_a_producer_gets_no_error_from_a_split(kafka):
+    p, producer, offsets = Partition(kafka, topic := kafka.create_topic()), new_producer(kafka), []
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        growth = pool.submit(kafka.grow, topic, 8)
+        while not growth.done():
+            offsets += [result().base_offset for result in [p.send(batch_of(producer, len(offsets) + n)) for n in range(5)]]
+        growth.result()
+    assert offsets == list(range(len(offsets))) == list(contents(p))
+
+
+@pytest.mark.main
 def test_what_create_partitions_refuses(cluster, kafka):
     def grow(count, name=None, **more):
         wanted = [{"name": name or topic, "count": count, "assignments": more.pop("assignments", None)}]

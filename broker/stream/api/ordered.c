@@ -13,6 +13,7 @@
 enum {
     PAUSE_MS = 10,
     OPENING_MS = 500, /* a batch waits so long for a leadership that the metadata announce */
+    SPLIT_MS = 3000,  /* for so long it waits for the child of a shard that is sealed */
     /* Told to a client that had to wait for its team's quota. A loop's share may soon be larger. */
     QUOTA_THROTTLE_MS_MAX = 500,
 };
@@ -148,6 +149,29 @@ NODISCARD static enum status find_shard(const struct api *api, struct api_batch 
                      "broker-%u does not lead this partition", self);
 }
 
+/* The batch's shard is sealed, so it goes to the child that continues the partition, which is usually
+ * led here too. An error instead would make kafkajs spread the batch's records over the new number of
+ * partitions, and send those that were stored again, under the same sequence numbers. */
+NODISCARD static enum status follow_split(const struct api *api, struct api_batch *b,
+                                          struct shard **out)
+{
+    const struct route_stream *stream =
+        route_stream(api->options.route, (uint32_t)(b->shard >> 32));
+    struct kafka_link link;
+    if (route_link_of(stream, b->shard, &link) && !kafka_link_is_last(&link)) {
+        links_forget_batch(b);
+        b->link = kafka_last_link(route_topic(stream), link.partition);
+        b->shard = link_shard_id(b->shard, &b->link);
+        enum status status = find_shard(api, b, out);
+        if (status != STATUS_OK || !(*out)->sealed) {
+            return status;
+        }
+    }
+    bool waits = net_now_ms(api->options.loop) < b->came_ms + SPLIT_MS;
+    return error_set(&b->error, waits ? STATUS_BUSY : STATUS_SEALED,
+                     "the partition's shard is being split");
+}
+
 /* Usually without looking up the commit, which may need the disk while the journal is busy. */
 static uint64_t first_ordinal(struct api *api, struct shard *shard, const struct kafka_link *link)
 {
@@ -165,6 +189,9 @@ NODISCARD static enum status try_append(struct api *api, struct api_batch *b, bo
 {
     struct shard *shard = NULL;
     enum status status = find_shard(api, b, &shard);
+    if (status == STATUS_OK && shard->sealed) {
+        status = follow_split(api, b, &shard);
+    }
     if (status != STATUS_OK) {
         return status;
     }

@@ -27,7 +27,7 @@ struct api_order {
  * `done`. */
 struct api_batch {
     uint64_t shard;
-    struct kafka_link link;     /* of that shard, the partition's last */
+    struct kafka_link link;     /* of that shard, the partition's last. A split changes both */
     uint64_t first_producer_id; /* the topic's */
     struct batch_header header; /* the producer's fields */
     struct bytes payload;       /* verified */

@@ -144,12 +144,12 @@ static bool suits_better(const struct election *e, const struct shard *s, const 
     if (is_unfit(e, a->id) != is_unfit(e, b->id)) {
         return !is_unfit(e, a->id);
     }
-    uint32_t a_leads = leading(e, a->id.broker), b_leads = leading(e, b->id.broker);
-    if (a_leads != b_leads) {
-        return a_leads < b_leads;
-    }
     bool a_preferred = a->id.broker == s->row.preferred;
     bool b_preferred = b->id.broker == s->row.preferred;
+    uint32_t a_leads = leading(e, a->id.broker), b_leads = leading(e, b->id.broker);
+    if (a_leads != b_leads && !(s->row.keeps_preferred && a_preferred != b_preferred)) {
+        return a_leads < b_leads;
+    }
     if (a_preferred != b_preferred) {
         return a_preferred;
     }

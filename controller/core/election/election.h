@@ -77,6 +77,7 @@ struct election_row {
     struct replica_id leader; /* ACTIVE */
     uint64_t leader_boot;     /* ACTIVE (R6) */
     uint32_t preferred;       /* broker that should lead when all else is equal; 0: none */
+    bool keeps_preferred;     /* ... also if it leads more shards than the others */
 };
 
 /* One item of a FENCE_OK. */

@@ -87,6 +87,26 @@ bool reshard_lacks_space(struct db *db, uint32_t stream, const struct reshard_st
     return false;
 }
 
+/* The child that continues a Kafka partition gets its parent's replicas and leader, if those may take
+ * new shards. Its producers then get no error: see follow_split() in broker/stream/api/ordered.c. */
+static bool stays_beside(const struct place *place, const Weir__ClusterSettings *settings,
+                         const struct db_shard *parent, const struct reshard_child *child)
+{
+    uint32_t usable = 0;
+    bool has_leader = false;
+    for (uint32_t v = 0; v < parent->cfg.voter_count; v++) {
+        const struct db_replica *voter = &parent->cfg.voter[v];
+        has_leader |= voter->broker == parent->leader.broker;
+        for (uint32_t b = 0; b < place->count; b++) {
+            usable += place->broker[b].id == voter->broker &&
+                      placement_space_of(settings->low_disks, settings->n_low_disks, voter->broker,
+                                         voter->disk_gen) != PLACEMENT_FULL;
+        }
+    }
+    return has_leader && usable == REPLICAS_PER_SHARD &&
+           hash_key_compare(child->range.first, parent->range.first) == 0;
+}
+
 bool reshard_begin_step(struct db *db, struct db_stream *stream, const struct reshard_step *step,
                         struct db_result *result)
 {
@@ -94,18 +114,31 @@ bool reshard_begin_step(struct db *db, struct db_stream *stream, const struct re
     place_load(db, &place);
     AUTO(free_pointer)
     struct placement_choice *choices = calloc(step->count, sizeof(*choices));
-    if (place.failed || choices == NULL) {
+    AUTO(free_pointer) bool *is_beside = calloc(step->count, sizeof(*is_beside));
+    AUTO(settings_free) Weir__ClusterSettings *settings = db_settings_get(db);
+    AUTO(attributes_free) Weir__StreamAttributes *attributes = db_attributes_get(db, stream->id);
+    if (place.failed || choices == NULL || is_beside == NULL || settings == NULL ||
+        attributes == NULL) {
         result->status = STATUS_NO_MEMORY;
         return false;
     }
+    struct db_shard parent;
+    uint32_t elsewhere = 0;
+    for (size_t i = 0; i < step->count; i++) {
+        is_beside[i] =
+            attributes->kafka != NULL &&
+            db_shard_get(db, db_shard_id(stream->id, step->child[i].parent[0]), &parent) &&
+            stays_beside(&place, settings, &parent, &step->child[i]);
+        elsewhere += !is_beside[i];
+    }
     /* Where the brokers that are alive cannot hold them by the rule, they go where their parents
      * are: those were placed by the rule that the stream was made with. */
-    bool chosen = placement_choose(place.broker, place.count, (uint32_t)step->count, false, choices,
-                                   NULL) == STATUS_OK;
+    bool chosen =
+        placement_choose(place.broker, place.count, elsewhere, false, choices, NULL) == STATUS_OK;
     uint64_t archived_ms = archive_stream_since_ms(db, stream->id);
+    const struct placement_choice *choice = choices;
     for (size_t i = 0; i < step->count; i++) {
         const struct reshard_child *child = &step->child[i];
-        struct db_shard parent;
         struct db_shard shard = {
             .id = db_shard_id(stream->id, stream->shard_count + (uint32_t)i),
             .range = child->range,
@@ -115,9 +148,10 @@ bool reshard_begin_step(struct db *db, struct db_stream *stream, const struct re
         for (uint32_t p = 0; p < child->parent_count; p++) {
             shard.lineage.parent[p] = child->parent[p];
         }
-        if (chosen) {
-            place_shard(db, &place, &choices[i], &shard);
+        if (chosen && !is_beside[i]) {
+            place_shard(db, &place, choice++, &shard);
         } else if (db_shard_get(db, db_shard_id(stream->id, child->parent[0]), &parent)) {
+            parent.preferred = is_beside[i] ? parent.leader.broker : parent.preferred;
             place_beside(db, &parent, &shard);
         }
         db_shard_lineage_put(db, &shard);
