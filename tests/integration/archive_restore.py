@@ -289,7 +289,7 @@ def the_steps_of_the_page(options):
         cluster.local("start", "controller-1")
         archive.wait("the old cluster's objects of a deleted stream go", lambda: not doomed.objects())
         archive.wait("its states go", lambda: not any("/state/" in name for name in line_objects(archive, old_line)))
-        archive.wait_healthy(lost="delivery/raw")
+        archive.wait_healthy(lost="delivery/raw app/billing")
         metrics_are_documented(archive)
 
 
@@ -426,7 +426,7 @@ def the_state_is_ahead_of_the_records(options):
         archive.wait("the delivery counts the loss", lambda: cluster.json("weirctl", "delivery", "describe", "raw")["gaps"])
         archive.wait("health names it", lambda: "raw has a gap" in str(archive.findings().get("flow_dropping")))
         wait_safe(archive)
-        archive.wait_healthy(lost="delivery/raw")
+        archive.wait_healthy(lost="delivery/raw app/billing")
 
 
 def older_records_count_as_unsaved(options):

@@ -87,11 +87,12 @@ class Archive:
                           self.cluster.run("weirctl", "archive", "status", check=False).stdout, every=0.25)
 
     def wait_healthy(self, lost=None):
-        """Acknowledges the losses of the flow `lost`, whose shards may report them one after another."""
+        """Acknowledges the losses of the flows in `lost`, whose shards may report them one after another."""
         def is_healthy():
             findings = self.findings()
             if lost and "flow_dropping" in findings:
-                self.cluster.run("weirctl", "acknowledge", lost, check=False)
+                for flow in lost.split():
+                    self.cluster.run("weirctl", "acknowledge", flow, check=False)
             if "restored_empty" in findings:
                 self.cluster.run("weirctl", "acknowledge", "restore", check=False)
             expect(not findings, f"weirctl health finds {findings}")
