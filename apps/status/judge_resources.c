@@ -91,7 +91,8 @@ static void judge_unbounded(struct judge *judge, const char *metrics)
             text_size((uint64_t)bytes, size);
             judge_add(
                 judge, ABOUT(CODE(stream_unbounded), "stream", stream, "weirctl stream describe "),
-                WARNING, "bound it with weirctl stream retention or retention-size, or archive it",
+                WARNING,
+                "bound it with weirctl stream retention or retention-size, or archive it by name",
                 "stream %s has %s and grows without a bound: its disks keep every record for ever",
                 stream, size);
         }

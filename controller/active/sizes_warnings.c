@@ -15,7 +15,7 @@
 
 enum growth { GROWTH_BOUNDED, GROWTH_UNCOMPACTED, GROWTH_UNBOUNDED };
 
-/* The disks of an archived stream keep only its newest records. */
+/* The disks keep only the newest records of a stream that was archived by name. */
 static enum growth growth_of(const struct controller *c, const struct db_stream *stream)
 {
     const Weir__StreamAttributes *a = watch_attributes(c->watch, stream->id);
@@ -26,7 +26,7 @@ static enum growth growth_of(const struct controller *c, const struct db_stream 
         return GROWTH_UNCOMPACTED;
     }
     return stream->retention_hours >= ARCHIVE_RETENTION_FOREVER && a->retention_mib == 0 &&
-                   a->archive_local_s == 0
+                   (a->archive_local_s == 0 || a->archive_is_implied)
                ? GROWTH_UNBOUNDED
                : GROWTH_BOUNDED;
 }
