@@ -228,6 +228,13 @@ void handle_register_broker(struct controller *c, struct session_call *call,
             call, STATUS_UNSUPPORTED, NULL,
             "the Kafka topic %s has got more partitions, whose offsets the older version of broker-%u would get wrong: upgrade it",
             split_topic_name(c), in->broker);
+    } else if (session_commands(call->session) < COMMAND_VERSION_8 &&
+               watch_settings(c->watch)->has_kafka &&
+               watch_settings(c->watch)->brokers_version >= COMMAND_VERSION_8) {
+        session_reply_error(
+            call, STATUS_UNSUPPORTED, NULL,
+            "this cluster's Kafka topics may have deleted records, which the older version of broker-%u would still serve: upgrade it",
+            in->broker);
     } else if (!has_to_wait(c, call, in)) {
         propose_registration(c, call, in);
     }

@@ -1,9 +1,11 @@
 """DeleteRecords and `weirctl stream trim`: no reader gets a deleted record, and disks and the archive are freed."""
+import contextlib
 import json
 import os
 import re
 import shutil
 import time
+from pathlib import Path
 from unittest import mock
 
 import kafka_programs
@@ -16,7 +18,7 @@ from kafka_topic import MIB, SHARD, Topic, lines
 from old_programs import programs_of
 
 from harness import Cluster, policy
-from harness.base import wait_for
+from harness.base import Failed, expect_throughout, wait_for
 from harness.clients import unique
 from harness.kafka_clients import Kafka, record_batch, records_in
 
@@ -288,6 +290,42 @@ def test_a_held_upgrade_stores_no_deletion(bin_dir):
             weirctl("upgrade", "finish")
             wait_for("the deletion", 30, lambda: delete(kafka, name, 1) == (0, 1))
         assert cluster.run("weir", "get", name).stdout == "b\n"
+
+
+def test_no_deletion_meets_a_broker_of_release_1_2(bin_dir):
+    old = programs_of("4366f038")
+    with Cluster(old, kafka=True, controllers=1, deliveries=0, analysts=0, archivists=0) as cluster, Kafka.of(cluster) as kafka:
+        def trim():
+            return cluster.run(os.path.join(bin_dir, "weirctl"), "stream", "trim", name, "1", check=False)
+        name = kafka.create_topic()
+        kafka.kcat("-P", "-t", name, stdin="a\nb\n")
+        for process in "controller-1", "broker-1", "broker-2":  # in the wrong order, as Kubernetes may
+            cluster.local("restart", process, "--bin", bin_dir)
+        cluster.wait_in_sync(name)
+        wait_for("a new broker leads", 60, lambda: (
+            cluster.run("weirctl", "leader", "move", name, "0", "broker-1", check=False), kafka.leader_id(name))[1] == 1)
+        expect_throughout(2, lambda: trim().returncode != 0, "a FLOOR is sent to broker-3")
+        assert "upgrade is finished" in trim().stderr
+        cluster.local("restart", "broker-3", "--bin", bin_dir)
+        wait_for("the deletion", 60, lambda: trim().returncode == 0)
+
+        cluster.local("kill", "broker-3")
+        shutil.rmtree(Path(cluster.dir, "broker-3", "data"))
+        with contextlib.suppress(Failed):  # it may exit before its start is confirmed
+            cluster.local("start", "broker-3", "--bin", old)
+        wait_for("it is rejected", 60, lambda: "may have deleted records" in Path(cluster.dir, "broker-3", "log").read_text(encoding="utf-8"))
+
+
+def test_an_endless_topic_is_watched_until_its_disks_have_a_bound(bin_dir):
+    with archived(bin_dir, kafka=True) as archive, Kafka.of(archive.cluster) as kafka:
+        def is_unbounded():
+            metrics = archive.cluster.run("weirctl", "metrics", archive.cluster.active_controller()).stdout
+            return f'weir_stream_unbounded_bytes{{stream="{name}"}}' in metrics
+        archive.cluster.run("weirctl", "archive", "set", "--all", "--allow-clear")
+        name = kafka.create_topic(1, {"retention.ms": -1})
+        assert is_unbounded()
+        archive.cluster.run("weirctl", "stream", "archive", name, "--allow-clear", "--local", "1h")
+        assert not is_unbounded()
 
 
 @pytest.mark.parametrize("is_archived", [False, True])

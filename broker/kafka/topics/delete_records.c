@@ -154,7 +154,7 @@ static enum kafka_error add_purge(struct purges *all, const struct route_stream 
     if (route_partition(stream, asked->partition_index) == NULL) {
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     }
-    if (route_settings(r->kafka->broker->route)->command_version < COMMAND_VERSION_8) {
+    if (route_settings(r->kafka->broker->route)->brokers_version < COMMAND_VERSION_8) {
         return KAFKA_UNSUPPORTED_VERSION;
     }
     if (asked->offset < HIGH_WATERMARK) {

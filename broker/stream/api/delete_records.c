@@ -186,7 +186,8 @@ static void on_deletion_confirmed(struct api_tip *tip, bool leads)
 static void deletion_start(struct api *api, struct session_call *call,
                            const Weir__DeleteRecords *request)
 {
-    if (route_settings(api->options.route)->command_version < COMMAND_VERSION_8) {
+    /* An older replica could not store the FLOOR. The controllers admit none from this version on. */
+    if (route_settings(api->options.route)->brokers_version < COMMAND_VERSION_8) {
         session_reply_error(call, STATUS_VALIDATION, NULL,
                             "records cannot be deleted until the cluster's upgrade is finished: "
                             "see weirctl upgrade check");
