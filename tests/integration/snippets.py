@@ -114,6 +114,8 @@ TYPED = [
 
     # The broker accepts these lines, and then stops for lack of the other keys.
     Typed("docs/reference/configuration.md", "zone =", ": id, data-dir, .* are required", run="! weir-broker --config typed"),
+    Typed("docs/reference/counts.md", "mkdir"),
+    Typed("docs/reference/counts.md", "weirctl delivery describe", settles=True),
     Typed("docs/reference/policies.md", '{"account"', "orders +allow", run="weirctl iam test typed"),
     Typed("docs/reference/sql-kinesis.md", "CREATE INPUT", run="weir sql check typed"),
     Typed("docs/reference/sql-kinesis.md", "weir sql -c", "ACME", TRADES, ends=False),
