@@ -116,6 +116,8 @@ TYPED = [
     Typed("docs/reference/configuration.md", "zone =", ": id, data-dir, .* are required", run="! weir-broker --config typed"),
     Typed("docs/reference/counts.md", "mkdir"),
     Typed("docs/reference/counts.md", "weirctl delivery describe", settles=True),
+    Typed("docs/reference/deliveries.md", "mkdir"),
+    Typed("docs/reference/deliveries.md", "(cd", settles=True),
     Typed("docs/reference/policies.md", '{"account"', "orders +allow", run="weirctl iam test typed"),
     Typed("docs/reference/sql-kinesis.md", "CREATE INPUT", run="weir sql check typed"),
     Typed("docs/reference/sql-kinesis.md", "weir sql -c", "ACME", TRADES, ends=False),
