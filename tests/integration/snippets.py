@@ -120,6 +120,7 @@ TYPED = [
     Typed("docs/reference/deliveries.md", "(cd", settles=True),
     Typed("docs/reference/dev.md", "weir dev", run=ON_A_FREE_PORT),
     Typed("docs/reference/health.md", "weirctl health", ready="weirctl health"),
+    Typed("docs/reference/metrics.md", "weirctl metrics", settles=True),
     Typed("docs/reference/policies.md", '{"account"', "orders +allow", run="weirctl iam test typed"),
     Typed("docs/reference/sql-kinesis.md", "CREATE INPUT", run="weir sql check typed"),
     Typed("docs/reference/sql-kinesis.md", "weir sql -c", "ACME", TRADES, ends=False),
