@@ -122,6 +122,7 @@ TYPED = [
     Typed("docs/reference/health.md", "weirctl health", ready="weirctl health"),
     Typed("docs/reference/metrics.md", "weirctl metrics", settles=True),
     Typed("docs/reference/policies.md", '{"account"', "orders +allow", run="weirctl iam test typed"),
+    Typed("docs/reference/sizing.md", "weirctl stream create", "p99"),
     Typed("docs/reference/sql-kinesis.md", "CREATE INPUT", run="weir sql check typed"),
     Typed("docs/reference/sql-kinesis.md", "weir sql -c", "ACME", TRADES, ends=False),
     Typed("docs/reference/sql-statements.md", '{"table"', "Acme Incorporated", QUERY, run="weir sql replay app.sql typed"),
