@@ -125,6 +125,8 @@ TYPED = [
     Typed("docs/reference/sizing.md", "weirctl stream create", "p99"),
     Typed("docs/reference/sql-kinesis.md", "CREATE INPUT", run="weir sql check typed"),
     Typed("docs/reference/sql-kinesis.md", "weir sql -c", "ACME", TRADES, ends=False),
+    Typed("docs/reference/sql-scaling.md", "weirctl stream create"),
+    Typed("docs/reference/sql-scaling.md", "weirctl sql describe", settles=True),
     Typed("docs/reference/sql-statements.md", '{"table"', "Acme Incorporated", QUERY, run="weir sql replay app.sql typed"),
 
     Typed("docs/using/analytics.md", "CREATE TABLE", run="cp typed app.sql"),
