@@ -336,6 +336,9 @@ uint64_t carry_attend(struct ledger *ledger)
                ledger->conditions.disk_low) {
         ledger->has_new_runs = true;
         carry_release(ledger);
+    } else if (ledger->carry != NULL && ledger->carry->below <= ledger->conditions.log_start &&
+               ledger->conditions.disk_low) {
+        carry_release(ledger); /* a restored backlog may be larger than the disk */
     }
     struct carry *carry = ledger->carry;
     if (carry == NULL || ledger->conditions.disk_full) {

@@ -146,6 +146,32 @@ RIG_TEST(a_low_disk_gets_back_a_third_of_a_ledger_and_then_carrying_rests)
     assert_counts(JOBS, "400 0 0 0");
 }
 
+RIG_TEST(a_restored_backlog_is_not_carried_onto_a_low_disk)
+{
+    static char body[2000];
+    memset(body, 'x', sizeof(body) - 1);
+    rig.options.carry_bytes_per_second = UINT64_C(64) * 1024;
+    rig.checks_loads = false;
+    rig_fail_over(rig.end);
+    for (int i = 0; i < 600; i++) {
+        SEND(JOBS, body);
+    }
+    rig.conditions.log_start = rig.end;
+    for (int i = 0; i < 1000 && rig_stats().carried_bytes == 0; i++) {
+        rig_pass(SECOND);
+    }
+    uint64_t begun = rig_stats().carried_bytes, carried[2];
+    for (int round = 0; round < 2; round++) {
+        rig.conditions.disk_low = round == 0;
+        for (int i = 0; i < 400; i++) {
+            rig_pass(SECOND);
+        }
+        carried[round] = rig_stats().carried_bytes;
+    }
+    assert_true(begun > 0 && carried[0] == begun && carried[1] > begun);
+    assert_counts(JOBS, "600 0 0 0");
+}
+
 RIG_TEST(nothing_is_carried_onto_a_full_disk)
 {
     rig.conditions.disk_low = rig.conditions.disk_full = true;
