@@ -127,16 +127,26 @@ static uint64_t give_up_below(struct shard *shard, const Weir__StreamAttributes 
     return min_u64(floor, shard_archive_limit(shard));
 }
 
+/* The archive also keeps what arrived after `trim_before_ms`, since subscribers may replay it. */
 static bool drop_trimmed(struct shard *shard, const Weir__StreamAttributes *attributes)
 {
     uint32_t number = (uint32_t)shard->id;
     uint64_t limit = number < attributes->n_trim_offsets ? attributes->trim_offsets[number] : 0;
     if (limit <= shard->log_start) {
-        shard_archive_raise_floor(shard, limit);
+        if (attributes->archive_held_ms <= attributes->trim_before_ms) {
+            shard_archive_raise_floor(shard, limit);
+        }
         return false;
     }
     bool is_all = shard_log_records(shard->log, shard->commit, shard->seal_end).end <= limit;
-    limit = give_up_below(shard, attributes, is_all ? shard->commit : limit);
+    limit = is_all ? shard->commit : limit;
+    if (attributes->archive_local_s != 0) {
+        bool is_old = shard->is_last_ms_known && shard->last_ms < attributes->trim_before_ms;
+        uint64_t floor =
+            is_old ? limit : shard_log_retention(shard->log, attributes->trim_before_ms, limit);
+        (void)give_up_below(shard, attributes, floor > shard->log_start ? floor : 0);
+        limit = min_u64(limit, shard_archive_limit(shard));
+    }
     return drop_unneeded(shard, attributes->trim_before_ms, limit, "trimmed");
 }
 

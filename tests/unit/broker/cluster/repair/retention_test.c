@@ -21,6 +21,7 @@ struct bench {
     struct route *route;
     uint64_t now_ms;
     uint32_t mib;
+    uint64_t trim_before_ms; /* not 0: all offsets are trimmed */
 };
 
 static void set_retention(struct bench *b, uint32_t hours)
@@ -34,6 +35,10 @@ static void set_retention(struct bench *b, uint32_t hours)
     attributes.archive_local_s = b->world.local_s;
     attributes.archive_since_ms = b->world.since_ms;
     attributes.retention_mib = b->mib;
+    uint64_t offsets[(uint32_t)SHARD_ID + 1] = {[(uint32_t)SHARD_ID] = UINT32_MAX};
+    attributes.trim_offsets = offsets;
+    attributes.n_trim_offsets = b->trim_before_ms != 0 ? (uint32_t)SHARD_ID + 1 : 0;
+    attributes.trim_before_ms = b->trim_before_ms;
     stream.attributes = &attributes;
     Weir__MetadataUpdate update = WEIR__METADATA_UPDATE__INIT;
     update.full = true;
@@ -340,6 +345,27 @@ TEST(records_within_their_retention_go_only_when_archived_and_old_enough)
     tell_archived(&b, 8);
     assert_int_equal(start_after(&b, HOUR_MS), 7);
     assert_int_equal(world_shard(&b.world, 1)->end, 8);
+    bench_close(&b);
+}
+
+static uint64_t floor_after_trim(struct bench *b, uint64_t before_ms)
+{
+    struct shard_tell_result result;
+    b->trim_before_ms = before_ms;
+    set_retention(b, 24);
+    (void)start_after(b, 0);
+    const struct shard_tell tell = {.since_ms = b->world.since_ms};
+    assert_int_equal(shard_archive_tell(world_shard(&b->world, 1), &tell, &result), STATUS_OK);
+    return result.floor;
+}
+
+TEST(the_archive_keeps_the_young_records_of_a_trimmed_stream)
+{
+    struct bench b;
+    bench_open_archived(&b, 24);
+    assert_int_equal(floor_after_trim(&b, 0), 0);
+    assert_int_equal(floor_after_trim(&b, b.world.wall_ms - 7000), 4);
+    assert_int_equal(floor_after_trim(&b, b.world.wall_ms + 1), 7);
     bench_close(&b);
 }
 
