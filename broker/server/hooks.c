@@ -52,11 +52,13 @@ static uint64_t hook_skipped_end(void *context, uint64_t shard, uint64_t offset)
     return stream == NULL ? 0 : skipped_end(stream->attributes, shard, offset);
 }
 
-/* Never by this machine's clock alone: a reader does not come back for what it has skipped. */
+/* Never by this machine's clock alone: a reader does not come back for what it has skipped. Nothing
+ * expires in a replaced cluster, which may have the only copy of a record. */
 static uint64_t hook_expiry_ms(void *context)
 {
-    const struct health *health = &((const struct group *)context)->health;
-    return health->clock->known ? health_retention_ms(health) : 0;
+    const struct group *g = context;
+    bool expires = g->health.clock->known && !site_is_replaced(route_settings(g->loop->view.route));
+    return expires ? health_retention_ms(&g->health) : 0;
 }
 
 static bool hook_random(void *context, uint8_t *to, size_t size)

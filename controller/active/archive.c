@@ -393,6 +393,11 @@ static void reply_sync(struct controller *c, struct session_call *call, const We
     }
 }
 
+static bool archive_needs_cuts(const Weir__ArchiveSettings *archive)
+{
+    return archive != NULL && (archive->covers_all || archive->n_cuts > 0);
+}
+
 void handle_archive_sync(struct controller *c, struct session_call *call, Weir__ArchiveSync *in)
 {
     if (in->worker[0] == '\0' || strlen(in->worker) >= ARCHIVE_WORKER_BYTES) {
@@ -402,6 +407,10 @@ void handle_archive_sync(struct controller *c, struct session_call *call, Weir__
         session_reply_error(
             call, STATUS_UNSUPPORTED, NULL,
             "this cluster has had Kafka topics, whose records an archivist of 1.1 or older would take for damage: upgrade it");
+    } else if (!in->knows_cuts && archive_needs_cuts(archive_settings(c))) {
+        session_reply_error(
+            call, STATUS_UNSUPPORTED, NULL,
+            "this cluster uses archive set --all, whose cuts an archivist of 1.2 or older would ignore: upgrade it");
     } else if (!take_sync(c, in)) {
         session_reply_error(call, STATUS_LIMIT, NULL, "an archive has at most %d workers",
                             WORKERS_MAX);

@@ -2,17 +2,21 @@
 docs/operating/restore.md."""
 import glob
 import os
+import pathlib
 import re
 import shlex
+import shutil
 import time
 import urllib.error
 import urllib.request
+from unittest import mock
 
 import confluent_kafka
 import pytest
-from archive_restore import Delivery, digests, fetch_state, lose, restore, restore_beside, wait_safe
+from archive_restore import Delivery, data_of, digests, fetch_state, lose, restore, restore_beside, wait_safe
 from archived import PREFIX, archived
 from botocore.exceptions import BotoCoreError, ClientError
+from harness.base import FAKETIME
 from harness.clients import Administrator
 from harness.cluster import Cluster
 from harness.kafka_clients import Kafka
@@ -301,6 +305,57 @@ def test_a_site_of_1_2_ends_no_final_adoption_and_stops_once_upgraded(bin_dir):
         lost = old.wait("it is replaced", lambda: old.cluster.run(f"{os.path.abspath(bin_dir)}/weirctl", "site", "lost").stdout,
                         through=["has not been replaced", "could not be counted"])
         assert re.search(r"stream +orders +1 ", lost)
+
+
+def test_a_site_that_returns_after_its_retention_can_still_be_read(archive, other):
+    archive.create("orders")
+    archive.cluster.create("invoices", 1)
+    put(archive, "invoices", "only here\n")
+    wait_safe(archive)
+    cut_power(archive)
+    fetch_state(archive)
+    new = restore_beside(archive, other)
+    ctl(new, "archive adopt --yes")
+    new.wait("the claim is stored", lambda: len(claims(new)) == 2)
+    with mock.patch.dict(os.environ, LD_PRELOAD=FAKETIME, FAKETIME="+2d", DONT_FAKE_MONOTONIC="1"):
+        start(archive)
+    wait_role(archive, "replaced")
+    (row,) = archive.wait("it is counted", lambda: archive.cluster.json("weirctl", "site", "lost")["lost"], through=["could not be counted"])
+    assert archive.cluster.run(*shlex.split(row["command"])).stdout == "only here\n"
+
+
+@pytest.mark.skipif(not commit_of("4366f038")[0], reason="it needs that release")
+def test_controllers_from_a_backup_of_1_2_are_not_replaced_by_their_own_claim(bin_dir):
+    with archived(programs_of("4366f038"), keep="24h") as archive:
+        cluster = archive.cluster
+        archive.create("orders")
+        wait_safe(archive)
+        lose(cluster)()
+        fetch_state(archive)
+        restore(archive)
+        ctl(archive, "archive adopt --yes")
+        ctl(archive, f"controller backup --out {cluster.dir}/backup")
+        with open(f"{cluster.dir}/cluster", "a", encoding="utf-8") as settings:
+            settings.write(f"bin={shlex.quote(os.path.abspath(bin_dir))}\n")
+        for name in processes(archive):
+            cluster.local("restart", name, "--bin", os.path.abspath(bin_dir))
+        archive.wait("the claim is stored", lambda: len(claims(archive)) == 2)
+        line = archive.status()["line"]
+        cluster.local("kill", "controller-1")
+        shutil.rmtree(data_of(cluster, "controller-1"))
+        with open(f"{cluster.dir}/controller-1/config", "a", encoding="utf-8") as file:
+            file.write(f"restore-file = {cluster.dir}/backup\n")
+        cluster.local("start", "controller-1")
+        archive.wait("it has looked at the claims, and uploads", lambda: (status := archive.status())["line"] != line and status["state_bytes"], 40)
+        put(archive, "orders", "goes on\n")
+
+
+@pytest.mark.skipif(not commit_of("4366f038")[0], reason="it needs that release")
+def test_an_archivist_of_1_2_is_rejected_since_it_writes_no_cuts(archive):
+    ctl(archive, "archive set --all")
+    archive.cluster.local("restart", "archivist-1", "--bin", programs_of("4366f038"))
+    archive.wait("it is told why", lambda: "upgrade it" in pathlib.Path(archive.cluster.dir, "archivist-1", "log").read_text(), 20)
+    archive.wait("it has no shards", lambda: not archive.status()["workers"])
 
 
 def test_a_drill_and_a_forged_claim_stop_nothing(archive, other):

@@ -422,7 +422,7 @@ static void sync_once(struct syncing *s)
     uint64_t now_ms = clock_steady_ms();
     Weir__ArchiveSync request = WEIR__ARCHIVE_SYNC__INIT;
     request.worker = worker->name;
-    request.knows_ordinals = true;
+    request.knows_ordinals = request.knows_cuts = true;
     worker->is_yielding = worker_yields(worker->process, ALL_SHARDS);
     request.is_leaving = worker_is_stopping(worker) || worker->is_yielding;
     request.since = s->since;

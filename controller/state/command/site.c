@@ -23,7 +23,12 @@ static Weir__Site *site_made(struct db *db, Weir__ClusterSettings *settings)
             return NULL;
         }
         weir__site__init(settings->site);
-        settings->site->line = is_new || settings->archive == NULL ? 0 : settings->archive->line;
+        /* Controllers from a backup of release 1.2 must recognize the claim that their cluster has
+         * made after that backup, under the line that it had then. */
+        const Weir__ArchiveSettings *archive = settings->archive;
+        if (!is_new && archive != NULL) {
+            settings->site->line = archive->n_old_lines > 0 ? archive->old_lines[0] : archive->line;
+        }
     }
     return settings->site;
 }
