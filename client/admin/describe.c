@@ -11,6 +11,7 @@
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/gaps.h"
+#include "base/minmax.h"
 #include "client/admin/admin.h"
 #include "client/admin/stream_details.h"
 #include "proto/schema/data.pb-c.h"
@@ -48,8 +49,14 @@ struct described_stream {
     struct weir_stream stream;
     struct shard_gaps *gaps; /* by shard number */
     uint64_t *newest_ms;     /* by shard number */
+    uint64_t deleted_ms;
     Weir__StreamAttributes *attributes;
 };
+
+uint64_t admin_stream_deleted_ms(const struct weir_stream *stream)
+{
+    return ((const struct described_stream *)stream)->deleted_ms;
+}
 
 const Weir__StreamAttributes *admin_stream_attributes(const struct weir_stream *stream)
 {
@@ -341,6 +348,8 @@ static void take_status(struct weir_stream *stream, Weir__ShardStatus *status)
     shard->commit = status->commit;
     shard->end = status->end;
     newest_ms_of(stream)[number] = status->newest_ms;
+    struct described_stream *described = (struct described_stream *)stream;
+    described->deleted_ms = max_u64(described->deleted_ms, status->deleted_ms);
     take_metrics(shard, status->metrics);
     for (size_t i = 0; i < status->n_members; i++) {
         take_member(shard, gaps, status->members[i]);

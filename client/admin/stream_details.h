@@ -7,6 +7,9 @@
 
 /* For a result of weir_stream_describe(), and borrowed from it. */
 const Weir__StreamAttributes *admin_stream_attributes(const struct weir_stream *stream);
+/* The same: the arrival time of the newest record that DeleteRecords has deleted from a shard with
+ * `status_known`, in Unix milliseconds. 0: there is none. */
+uint64_t admin_stream_deleted_ms(const struct weir_stream *stream);
 
 /* For a result of weir_stream_list(): how many shards of list->streams[index] take records. */
 uint32_t admin_open_shards(const struct weir_stream_list *list, size_t index);

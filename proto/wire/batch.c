@@ -91,7 +91,8 @@ static bool encryption_is_legal(const struct batch_header *h)
         return h->key_id != 0 && (h->flags & BATCH_CONTROL) == 0 &&
                h->payload_bytes > BATCH_SEAL_BYTES;
     }
-    return memcmp(h->key_salt, none, sizeof(none)) == 0;
+    const size_t used = h->control_type == BATCH_FLOOR ? sizeof(uint64_t) : 0;
+    return memcmp(h->key_salt + used, none, sizeof(none) - used) == 0;
 }
 
 struct batch_floor batch_floor_of(const struct batch_header *h)
@@ -99,6 +100,7 @@ struct batch_floor batch_floor_of(const struct batch_header *h)
     CHECK(h->control_type == BATCH_FLOOR);
     return (struct batch_floor){.offset = get_u64(h->dedup_token),
                                 .ordinal = get_u64(h->dedup_token + 8),
+                                .newest_ms = get_u64(h->key_salt),
                                 .control_before = h->producer_seq};
 }
 
@@ -303,6 +305,7 @@ void batch_make_floor(const struct batch_floor *floor, const struct batch_slot *
         (struct batch_header){.control_type = BATCH_FLOOR, .producer_seq = floor->control_before};
     put_u64(out->dedup_token, floor->offset);
     put_u64(out->dedup_token + 8, floor->ordinal);
+    put_u64(out->key_salt, floor->newest_ms);
     make_timed(out, slot, at);
     CHECK(floor_is_legal(out));
 }

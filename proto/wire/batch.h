@@ -272,14 +272,16 @@ void batch_make_seal(const struct batch_slot *slot, uint8_t at[BATCH_HEADER_BYTE
                      struct batch_header *out);
 
 /* What a FLOOR says. All of it is in the header, which is all that the producer table and the
- * archive's heads keep: `offset` and `ordinal` in place of the token, and `control_before` in place
- * of the producer's sequence number. The payload is as of a SEAL. Only logs with ordinals have one.
+ * archive's heads keep: `offset` and `ordinal` in place of the token, `newest_ms` in place of the salt,
+ * and `control_before` in place of the producer's sequence number. The payload is as of a SEAL. Only
+ * logs with ordinals have one.
  *
  * If the last deleted record is in a KPL aggregate whose later user records stay, `offset` is that of
  * the aggregate. */
 struct batch_floor {
     uint64_t offset;         /* right behind the last deleted record; 0 with `ordinal` 0: none is */
     uint64_t ordinal;        /* the records below it are deleted */
+    uint64_t newest_ms;      /* the arrival time of the last deleted record */
     uint32_t control_before; /* so many offsets right before the FLOOR hold no record */
 };
 enum { FLOOR_BYTES = 8 };

@@ -14,7 +14,7 @@ from archive_restore import fetch_state, lose, no_problems, restore, wait_safe
 from archived import Records, archived
 from confluent_kafka import KafkaError as E
 from console_client import Browser
-from kafka_topic import MIB, SHARD, Topic, lines
+from kafka_topic import COPY, MIB, SHARD, Topic, lines
 from old_programs import programs_of
 
 from harness import Cluster, policy
@@ -202,6 +202,50 @@ def test_only_a_consumer_that_was_passed_is_reported(archive, kafka):
     topic.write_by_put_records()
     again = archive.cluster.run("weir", "consume", done, topic.name, "--count", "20")
     assert again.stdout.split() == [value for _, value in topic.written[20:]] and "skipped" not in again.stderr
+
+
+@pytest.mark.parametrize("kept", [0, 5])
+def test_only_an_sql_application_that_was_passed_is_reported(archive, kafka, kept):
+    """It resumes at a time, so no broker refuses it."""
+    def copied(topic):
+        return len(archive.cluster.run("weir", "get", f"{topic.name}-copy").stdout.splitlines())
+
+    def health():
+        return passed.ctl("health", check=False).stdout
+
+    topics = done, passed = Topic(archive, kafka), Topic(archive, kafka)
+    for topic in topics:
+        topic.write_by_put_records()
+        archive.cluster.create(f"{topic.name}-copy", 1)
+        topic.ctl("sql", "create", topic.name, "-", "--from", "trim-horizon", stdin=COPY.format(topic.name))
+    for topic in topics:
+        wait_for("it has read all", 60, lambda topic=topic: copied(topic) == 20)
+    archive.cluster.local("term", "analyst-1")
+    passed.write_by_put_records()
+    split_first_partition(passed)
+    for topic in topics:
+        assert delete(kafka, topic.name, len(topic.written) - kept)[0] == 0
+        topic.write_by_put_records()
+    archive.cluster.local("start", "analyst-1")
+    wait_for("both go on", 60, lambda: (copied(done), copied(passed)) == (40, 40 + kept))
+    wait_for("health reports the gap", 60, lambda: f"{passed.name} has a gap" in health())
+    assert f"{done.name} has a gap" not in health()
+    for topic in topics:
+        topic.ctl("sql", "delete", topic.name, "--yes")
+
+
+@pytest.mark.parametrize("groups", ["", "GROUP BY STEP(t.ROWTIME BY INTERVAL '1' DAY)"], ids=["total", "window"])
+def test_an_update_that_needs_deleted_records_needs_consent(archive, kafka, groups):
+    topic = Topic(archive, kafka)
+    sql = f"""CREATE TABLE t (n INT) WITH ('stream' = '{topic.name}');
+        CREATE STREAM s WITH ('stream' = '{topic.name}-sums') AS SELECT SUM(%s) AS n FROM t {groups};"""
+    topic.write_by_put_records()
+    archive.cluster.create(f"{topic.name}-sums", 1)
+    topic.ctl("sql", "create", topic.name, "-", "--from", "trim-horizon", stdin=sql % "n")
+    wait_for("it has read all", 60, lambda: "20 read" in topic.ctl("sql", "describe", topic.name).stdout)
+    assert delete(kafka, topic.name, 10) == (0, 10)
+    assert "--accept-loss" in topic.ctl("sql", "update", topic.name, "-", stdin=sql % "2 * n", check=False).stderr
+    topic.ctl("sql", "delete", topic.name, "--yes")
 
 
 @pytest.mark.parametrize("is_archived", [False, True])

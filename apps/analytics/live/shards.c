@@ -1,6 +1,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
+#include <weir/control.h>
 
 #include "apps/analytics/live/internal.h"
 #include "apps/analytics/live/owners.h"
@@ -304,12 +305,13 @@ static bool resumes_after_expiry(const struct live *live, const struct weir_stre
            live->options->resume_ms < kept_from_ms && (int64_t)stream->created_ms < kept_from_ms;
 }
 
-/* The same by size, which can also take the records from which open windows are computed again. */
+/* The same by size or by DeleteRecords, which can also take the records from which open windows are computed again. */
 static bool count_gap_by_size(struct live *live, const struct weir_stream *stream,
                               const struct weir_reader_options *from)
 {
     int64_t whole_ms = 0;
-    if (live->options->resume_ms > 1 && weir_stream_retention_mib(stream) != 0 &&
+    bool may_be_cut = weir_stream_retention_mib(stream) != 0 || weir_stream_partitions(stream) > 0;
+    if (live->options->resume_ms > 1 && may_be_cut &&
         sized_stream_whole_since(live->options->client, stream->name, live->options->timeout_ms,
                                  &whole_ms, &live->error) != WEIR_OK) {
         return false;

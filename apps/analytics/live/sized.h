@@ -1,5 +1,5 @@
-/* Streams that are retained by size lose records of any age, and a reader that begins at a time is
- * not told. Blocks; any thread but the client's. */
+/* Retention by size and Kafka's DeleteRecords remove records of any age, and a reader that begins at a
+ * time is not told. Blocks; any thread but the client's. */
 #pragma once
 
 #include <weir/admin.h>

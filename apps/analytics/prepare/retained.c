@@ -5,6 +5,7 @@
 #include "apps/analytics/definition/calls.h"
 #include "apps/analytics/prepare/internal.h"
 #include "base/minmax.h"
+#include "client/admin/stream_details.h"
 
 enum { PROBED_SHARDS_MAX = 8, RETENTION_MIN_MS = MS_HOUR, CLOCK_MARGIN_MS = 5 * MS_MINUTE };
 /* How far the clock of an output's broker may be behind that of an input's. */
@@ -102,12 +103,15 @@ static struct retained find_retained(const struct preparation *p, const struct p
         r.from_ms = p->now_ms; /* the next puts may delete any record that it still has */
         return r;
     }
+    const int64_t deleted_ms = (int64_t)admin_stream_deleted_ms(stream);
+    r.from_ms = deleted_ms >= earliest_ms ? deleted_ms + 1 : r.from_ms;
     if (earliest_ms >= latest_ms || (!is_cut && own.status == WEIR_OK)) {
         return r;
     }
     const int64_t first_ms = first_arrival(p, stream, &own);
     if (first_ms > earliest_ms) { /* the retention may have been shorter */
-        r.from_ms = first_ms < latest_ms ? first_ms : latest_ms;
+        r.from_ms = (int64_t)max_u64(min_u64((uint64_t)first_ms, (uint64_t)latest_ms),
+                                     (uint64_t)deleted_ms + 1);
         *doubt = own.status != WEIR_OK ? own : *doubt;
     }
     return r;
@@ -161,7 +165,9 @@ static bool is_quiet(const struct preparation *p, const struct weir_stream *stre
     int64_t age_ms = p->now_ms - (int64_t)max_u64(stream->created_ms, (uint64_t)from_ms);
     bool is_recent = /* the retention may have been shorter */
         from_ms > p->now_ms - RETENTION_MIN_MS && weir_stream_retention_mib(stream) == 0;
-    bool is_empty = age_ms < (int64_t)stream->retention_hours * MS_HOUR;
+    const int64_t deleted_ms = (int64_t)admin_stream_deleted_ms(stream);
+    bool is_empty = age_ms < (int64_t)stream->retention_hours * MS_HOUR &&
+                    (deleted_ms == 0 || deleted_ms < from_ms - SKEW_MS);
     for (uint32_t i = 0; is_empty && i < stream->shard_count; i++) {
         const struct weir_shard *shard = &stream->shards[i];
         if (is_shard_deleted(shard)) {

@@ -77,9 +77,11 @@ static void on_floor_committed(struct shard_put *put)
     }
 }
 
-static void append_floor(struct deletion *d, struct shard *shard, uint64_t offset)
+static void append_floor(struct deletion *d, struct shard *shard, uint64_t offset,
+                         uint64_t newest_ms)
 {
-    const struct batch_floor floor = {.offset = offset, .ordinal = d->ordinal};
+    const struct batch_floor floor = {
+        .offset = offset, .ordinal = d->ordinal, .newest_ms = newest_ms};
     struct error error;
     d->put = (struct shard_put){.done = on_floor_committed};
     enum status status = shard_put_floor(shard, floor, &d->put, &error);
@@ -130,7 +132,7 @@ static bool on_deletion_batches(struct partition_read *read, const struct partit
     if (status != STATUS_OK) {
         deletion_fail(d, status, status_text(status));
     } else if (h.epoch >= p->topic_epoch && (has_last || d->follows_loss)) {
-        append_floor(d, p->shard, offset);
+        append_floor(d, p->shard, offset, has_last ? h.append_ms : 0);
     } else {
         deletion_finish(d); /* the topic has no record below the ordinal */
     }

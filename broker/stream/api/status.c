@@ -6,6 +6,7 @@
 #include "broker/stream/api/internal.h"
 #include "broker/stream/api/partition.h"
 #include "broker/stream/shard/archive.h"
+#include "broker/stream/shard/floor.h"
 
 enum { GAP_VALUES_IN_REPLY = GAPS_VALUES_MIN * API_STATUS_SHARDS_MAX };
 
@@ -100,6 +101,7 @@ static void fill(struct api *api, struct status_row *row, struct shard *shard)
     row->message.end = view.last.end;
     row->message.uncertain = view.uncertain;
     row->message.newest_ms = newest_ms(shard);
+    row->message.deleted_ms = shard_deleted(shard).newest_ms;
     struct partition_bounds bounds = {0};
     row->message.has_ordinals = api_partition_bounds(api, shard, &bounds);
     row->message.first_ordinal = bounds.first;

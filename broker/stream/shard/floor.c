@@ -104,6 +104,7 @@ enum status shard_put_floor(struct shard *shard, struct batch_floor floor, struc
     uint64_t control = shard->end - shard_log_records(shard->log, shard->end, shard->seal_end).end;
     floor.control_before = control <= UINT32_MAX ? (uint32_t)control : 0;
     floor.offset = max_u64(floor.offset, shard_deleted(shard).offset);
+    floor.newest_ms = max_u64(floor.newest_ms, shard_deleted(shard).newest_ms);
     uint8_t batch[BATCH_HEADER_BYTES + FLOOR_BYTES];
     const struct batch_slot fields = puts_fill_slot(shard, &slot);
     struct batch_header h;

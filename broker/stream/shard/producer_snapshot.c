@@ -11,7 +11,7 @@
  * Version 4 is written only if the log has a FLOOR. It is one of the above after:
  *
  *   u32 FLOOR_MARK; for the FLOOR before the newest, which may be zeros, and for the newest:
- *   u64 end, u64 offset, u64 ordinal, u32 control_before */
+ *   u64 end, u64 offset, u64 ordinal, u64 newest_ms, u32 control_before */
 #include <stdlib.h>
 
 #include "base/array.h"
@@ -26,7 +26,7 @@ enum {
     KAFKA_MARK = 0x7f000003, /* more than any count, so older programs refuse it */
     KAFKA_HEAD_BYTES = 4 + 8,
     FLOOR_MARK = 0x7f000004,
-    FLOOR_ENCODED_BYTES = 8 + 8 + 8 + 4,
+    FLOOR_ENCODED_BYTES = 8 + 8 + 8 + 8 + 4,
     FLOOR_HEAD_BYTES = 4 + 2 * FLOOR_ENCODED_BYTES,
 };
 static_assert(BATCH_RECORDS_MAX <= UINT16_MAX, "a native batch's count has 16 bits here");
@@ -84,7 +84,8 @@ static uint8_t *encode_floor(struct producer_floor floor, uint8_t *at)
     put_u64(at, floor.end);
     put_u64(at + 8, floor.at.offset);
     put_u64(at + 16, floor.at.ordinal);
-    put_u32(at + 24, floor.at.control_before);
+    put_u64(at + 24, floor.at.newest_ms);
+    put_u32(at + 32, floor.at.control_before);
     return at + FLOOR_ENCODED_BYTES;
 }
 
@@ -299,6 +300,7 @@ static void decode_floor(struct producer_table *table, struct reader *reader)
     struct producer_floor floor = {.end = reader_u64(reader)};
     floor.at.offset = reader_u64(reader);
     floor.at.ordinal = reader_u64(reader);
+    floor.at.newest_ms = reader_u64(reader);
     floor.at.control_before = reader_u32(reader);
     reader->failed |=
         floor.end != 0 && max_u64(floor.at.offset, floor.at.control_before) >= floor.end;

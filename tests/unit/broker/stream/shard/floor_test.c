@@ -32,7 +32,8 @@ static void count_answer(struct shard_put *put)
 static enum status propose_floor(struct shard *shard, uint64_t ordinal, struct world_put *p)
 {
     *p = (struct world_put){.put.done = count_answer};
-    const struct batch_floor floor = {.offset = ordinal + 1, .ordinal = ordinal};
+    const struct batch_floor floor = {
+        .offset = ordinal + 1, .ordinal = ordinal, .newest_ms = 1000 + ordinal};
     return shard_put_floor(shard, floor, &p->put, &p->error);
 }
 
@@ -48,6 +49,7 @@ static void raise_floor(struct world *w, uint32_t leader, uint64_t ordinal)
 static void expect_floor(struct shard *shard, uint64_t ordinal)
 {
     assert_int_equal(shard_deleted(shard).ordinal, ordinal);
+    assert_int_equal(shard_deleted(shard).newest_ms, 1000 + ordinal);
     assert_int_equal(shard_check_floor(shard, ordinal), STATUS_EXPIRED);
     assert_int_equal(shard_check_floor(shard, ordinal + 1), STATUS_OK);
 }
