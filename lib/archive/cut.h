@@ -6,7 +6,7 @@
 #include <stdint.h>
 
 enum {
-    ARCHIVE_CUTS_MAX = 4,     /* a cluster remembers those of so many restores */
+    ARCHIVE_CUTS_MAX = 256,   /* one for each old line that workers read */
     ARCHIVE_STUCK_MS = 10000, /* a shard holds cuts back for at most so long */
 };
 

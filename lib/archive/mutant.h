@@ -38,6 +38,8 @@ enum archive_mutant {
     ARCHIVE_MUTANT_FLOOR_BEFORE_SNAPSHOT,    /* A51 */
     ARCHIVE_MUTANT_LEDGER_TRIMS_UNARCHIVED,  /* A52 */
     ARCHIVE_MUTANT_GONE_BEFORE_COPY,         /* A54 */
+    ARCHIVE_MUTANT_ORPHAN_PAGE_SWEPT,        /* A18 */
+    ARCHIVE_MUTANT_END_OF_PASSED_LINE,       /* A61 */
     /* Those of tests/sim/archive/sites.c. */
     ARCHIVE_MUTANT_CLAIMS_TIE = 40,        /* A40 */
     ARCHIVE_MUTANT_EARLIER_CLAIM_REPLACES, /* A40 */

@@ -27,7 +27,7 @@ bool copy_is_newer(const struct archive_view *view, const struct archive_object 
 void copies_release(struct copies *copies)
 {
     free(copies->all);
-    buf_release(&copies->head_ends);
+    buf_release(&copies->heads);
 }
 
 static enum status add(struct copies *copies, struct copy copy)
@@ -63,8 +63,7 @@ static enum status note_object(void *context, const char *name, uint64_t bytes)
                               .object = object};
     enum status status =
         kind == ARCHIVE_HEAD
-            ? job_fail(copies->job, buf_append(&copies->head_ends, &object.end, sizeof(object.end)),
-                       name)
+            ? job_fail(copies->job, buf_append(&copies->heads, &object, sizeof(object)), name)
             : add(copies, copy);
     return status == STATUS_OK ? upload_during_repair(copies->job) : status;
 }
@@ -166,12 +165,14 @@ size_t copies_search(const struct copies *copies, uint64_t begin)
     return at;
 }
 
-uint64_t copies_head_end(const struct copies *copies, uint64_t limit)
+uint64_t copies_head_end(const struct copies *copies, const struct archive_tip *tip, uint64_t limit)
 {
-    const uint64_t *ends = (const void *)copies->head_ends.data;
+    const struct archive_object *heads = (const void *)copies->heads.data;
     uint64_t end = 0;
-    for (size_t i = 0; i < copies->head_ends.size / sizeof(*ends); i++) {
-        end = ends[i] <= limit ? max_u64(end, ends[i]) : end;
+    for (size_t i = 0; i < copies->heads.size / sizeof(*heads); i++) {
+        if (heads[i].end <= limit && !cut_is_passed(copies->job, heads[i].line, tip)) {
+            end = max_u64(end, heads[i].end);
+        }
     }
     return end;
 }

@@ -27,7 +27,7 @@ bool archive_cut_is_better(const char *name, const char *than, const char *state
 
 static uint64_t restored_cut(const struct archive_view *view, uint64_t line)
 {
-    for (size_t i = 0; i < ARCHIVE_CUTS_MAX && view->restored_cuts[i].line != 0; i++) {
+    for (size_t i = 0; i < view->restored_cut_count; i++) {
         if (view->restored_cuts[i].line == line) {
             return view->restored_cuts[i].time_ms;
         }
@@ -48,4 +48,11 @@ uint64_t cut_of_line(const struct archive_job *job, uint64_t line)
     return cut_ms == UINT64_MAX && job->row.state == ARCHIVE_RESTORING
                ? restored_cut(view, view->old_lines[0])
                : cut_ms;
+}
+
+/* A restore goes on at the offsets that it has given up, and so do later ones. Two lines may thus have
+ * a LINEAGE with the same offsets, and different records after it. */
+bool cut_is_passed(const struct archive_job *job, uint64_t line, const struct archive_tip *tip)
+{
+    return tip->last_ms > cut_of_line(job, line) && !ARCHIVE_MUTANT(END_OF_PASSED_LINE);
 }

@@ -169,6 +169,8 @@ NODISCARD enum status join_verify(struct archive_job *job, const struct archive_
 
 /* A61: the latest append time that the job may take from a line; UINT64_MAX: any. */
 uint64_t cut_of_line(const struct archive_job *job, uint64_t line);
+/* Whether the log up to `tip` is later than that. The line then says nothing of what follows `tip`. */
+bool cut_is_passed(const struct archive_job *job, uint64_t line, const struct archive_tip *tip);
 
 /* ---- resume.c ---- */
 

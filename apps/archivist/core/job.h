@@ -29,7 +29,8 @@ struct archive_view {
     uint64_t packed_end;   /* how far this worker had uploaded a RESTORING shard; 0: not known */
     bool has_version_8;    /* the cluster may write what release 1.2 cannot read */
     uint64_t cut_ms;       /* the newest cut in the store; 0: none is known */
-    struct archive_cut restored_cuts[ARCHIVE_CUTS_MAX]; /* the newest first; line 0: no more */
+    const struct archive_cut *restored_cuts; /* the newest first; borrowed */
+    size_t restored_cut_count;
     bool is_own_log; /* the shard is Weir's own, such as a ledger, so those cuts apply to it */
 };
 

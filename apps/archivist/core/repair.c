@@ -277,10 +277,13 @@ enum status repair_tree(struct archive_job *job, const struct archive_packs *pac
  * and readable once their object is. A LINEAGE follows, which needs no checksum to continue. */
 static void add_known_end(const struct salvage *s, struct archive_tip *tip)
 {
-    uint64_t end = max_u64(max_u64(s->known_end, s->copies.newest.end), s->job->view.packed_end);
+    const struct archive_object *newest = &s->copies.newest;
+    uint64_t end = max_u64(s->known_end, s->job->view.packed_end);
+    end = cut_is_passed(s->job, newest->line, tip) ? end : max_u64(end, newest->end);
     if (s->is_cut && s->cut_end >= tip->end && !ARCHIVE_MUTANT(END_BEYOND_CUT)) {
         /* A later piece proves no loss before it: it may begin a new chain (A8). */
-        end = max_u64(min_u64(s->known_end, s->cut_end), copies_head_end(&s->copies, s->cut_end));
+        end = max_u64(min_u64(s->known_end, s->cut_end),
+                      copies_head_end(&s->copies, tip, s->cut_end));
     }
     if (end > tip->end && !tip->is_sealed && !ARCHIVE_MUTANT(RESTORE_FORGETS_END)) {
         tip->end = end;

@@ -272,9 +272,11 @@ static enum status take_copy(struct salvage *s, struct copy *copy)
 static uint64_t useful_at(const struct salvage *s, const struct copy *copy)
 {
     uint64_t at = max_u64(s->at, copy->next);
+    uint64_t line = copies_line_of(&s->copies, copy);
     bool is_useless = (copy->kind == COPY_PAGE && !s->trusts_pages) ||
                       (copy->is_foreign && (at != s->chain.tip.end || s->chain.tip.crc == 0)) ||
-                      (s->skips_own_line && copies_line_of(&s->copies, copy) == s->job->view.line);
+                      (s->skips_own_line && line == s->job->view.line) ||
+                      (copy->kind != COPY_LOG && cut_is_passed(s->job, line, &s->chain.tip));
     return at < copy->object.end && !is_useless ? at : UINT64_MAX;
 }
 

@@ -20,7 +20,7 @@ struct copies {
     struct copy *all; /* by begin */
     size_t count, capacity;
     struct archive_object newest;      /* the piece or head that was written last */
-    struct buf head_ends;              /* of uint64_t */
+    struct buf heads;                  /* of struct archive_object */
     const struct archive_packs *packs; /* borrowed; NULL: they were not added */
 };
 
@@ -39,8 +39,9 @@ NODISCARD enum status copies_add_piece(struct copies *copies, const struct archi
 void copies_release(struct copies *copies);
 /* The index of the first one that begins there or later. */
 size_t copies_search(const struct copies *copies, uint64_t begin);
-/* The greatest end of a listed head that is at most `limit`; 0: there is none. */
-uint64_t copies_head_end(const struct copies *copies, uint64_t limit);
+/* The greatest end of a listed head that may continue `tip`, and is at most `limit`; 0: there is none. */
+uint64_t copies_head_end(const struct copies *copies, const struct archive_tip *tip,
+                         uint64_t limit);
 /* Whether its line was listed without this piece, or with another size. */
 bool copies_lack(const struct copies *copies, const struct archive_object *piece);
 /* The offset from which a recovery or a restore has given this piece's log up; UINT64_MAX: no name

@@ -69,6 +69,12 @@ static enum status sweep_object(void *context, const char *name, uint64_t bytes)
         return STATUS_OK;
     }
     if (kind != ARCHIVE_HEAD && !is_unfinished && object.end > sweep->first) {
+        /* A page ends before the head that was written with it. That head may lie beyond the mark, and
+         * restored controllers may adopt it while the page's deletion is on its way. */
+        if (kind == ARCHIVE_PAGE && job->row.state != ARCHIVE_DROPPED &&
+            !ARCHIVE_MUTANT(ORPHAN_PAGE_SWEPT)) {
+            return STATUS_OK;
+        }
         const struct archive_entry *entry = NULL;
         enum status status =
             sweep->tree == NULL ? STATUS_CORRUPT : find_entry(sweep, &object, &entry);

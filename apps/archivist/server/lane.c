@@ -122,6 +122,9 @@ bool lane_begin(struct lane *lane, const struct slot *slot, struct archive_job *
     *out = (struct archive_job){.io = &lane->io, .view = worker->view};
     out->view.old_lines = memcpy(lane->old_lines, worker->old_lines,
                                  worker->view.old_line_count * sizeof(*worker->old_lines));
+    out->view.restored_cuts =
+        memcpy(lane->restored_cuts, worker->restored_cuts,
+               worker->view.restored_cut_count * sizeof(*worker->restored_cuts));
     out->view.state_ms = worker->state.time_ms;
     out->view.owns_old_lines = worker->is_adopted && clock_steady_ms() < worker->alone_until_ms;
     if (slot != NULL) {

@@ -34,7 +34,7 @@
 enum {
     CALL_MS = 5000,
     ALL_SHARDS = 0, /* as `work`: a worker yields all of them or none */
-    OLD_LINES_MAX = 256,
+    OLD_LINES_MAX = ARCHIVE_CUTS_MAX,
     READERS = 8,
     PREFETCHERS = 8,
     UPLOADERS_MAX = 16,
@@ -134,6 +134,7 @@ struct worker {
     uint64_t syncs_begun, syncs_done; /* done: the number of the last one that has succeeded */
     struct archive_view view;         /* line 0: there is no archive to work on */
     uint64_t old_lines[OLD_LINES_MAX];
+    struct archive_cut restored_cuts[ARCHIVE_CUTS_MAX];
     struct location location;
     uint64_t location_version; /* 0: it is not known */
     bool has_objects;          /* the store must have some */
@@ -204,6 +205,7 @@ struct lane {
     bool was_denied;      /* by a broker, during the current upload */
     uint64_t look_due_ms; /* steady: when its repair next lets the shard upload; 0: not set yet */
     uint64_t old_lines[OLD_LINES_MAX];
+    struct archive_cut restored_cuts[ARCHIVE_CUTS_MAX];
 };
 
 static inline void worker_lock(struct worker *worker)

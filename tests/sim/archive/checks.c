@@ -51,6 +51,36 @@ void check_upload(const char *name, struct bytes body)
     }
 }
 
+/* Whether the store has a head that was written with this page, and that a restore would adopt. */
+static bool has_head_beyond_tip(uint32_t shard, const struct archive_object *page)
+{
+    IDMAP_FOR_EACH (node, &world.objects) {
+        const struct object *object = CONTAINER_OF(node, struct object, by_name);
+        enum archive_kind kind;
+        struct archive_object head;
+        if (object->is_there &&
+            archive_name_parse(object->name.text, shard_id(shard), &kind, &head) &&
+            kind == ARCHIVE_HEAD && head.line == page->line && head.lease == page->lease &&
+            head.attempt == page->attempt && head.end > world.cluster.rows[shard].tip.end) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void check_deletion(const char *name)
+{
+    enum archive_kind kind;
+    struct archive_object page;
+    for (uint32_t shard = 0; shard < SHARDS; shard++) {
+        if (archive_name_parse(name, shard_id(shard), &kind, &page) && kind == ARCHIVE_PAGE &&
+            world.cluster.rows[shard].state == ARCHIVE_ACTIVE &&
+            page.end > world.highest_first[shard] && has_head_beyond_tip(shard, &page)) {
+            fail("A18: %s is deleted, although a restore may adopt its head", name);
+        }
+    }
+}
+
 void check_row(const struct archive_row *before, const struct archive_row *after)
 {
     uint32_t shard = (uint32_t)after->shard;
@@ -76,7 +106,9 @@ void check_promise(uint32_t shard, uint64_t safe_ms)
     const struct log *log = &world.logs[shard];
     const struct batch *batch = log->is_up ? log->batches[log->commit] : NULL;
     world.safe_ms[shard] = max_u64(world.safe_ms[shard], safe_ms);
-    while (batch != NULL && batch->commit_ms >= safe_ms) {
+    /* A pack may end at a batch of a clock that is ahead. The point at which a log begins is no batch. */
+    while (batch != NULL &&
+           (batch->commit_ms >= safe_ms || batch->h.append_ms > safe_ms || batch->before == NULL)) {
         batch = batch->before;
     }
     if (batch != NULL && !is_ancestor(batch, world.promised[shard])) {
@@ -238,7 +270,7 @@ void check_shard(uint32_t shard)
         return;
     }
     const struct batch *start = log->batches[log->start];
-    if (batch_end(&start->h) > row->tip.end && !is_expired(start)) {
+    if (log->start > 0 && batch_end(&start->h) > row->tip.end && !is_expired(start)) {
         fail("A7: offset %llx of shard %u is neither in its log nor in its archive",
              (hex)start->h.base_offset, shard);
     }

@@ -45,7 +45,8 @@ void cuts_run(struct task *task)
     struct worker *worker = task->worker;
     struct archive_job job = {.io = &task->io, .view = task->view};
     uint64_t safe_ms = all_safe_ms();
-    if (task->view.line != world.cluster.line) {
+    if (task->view.line != world.cluster.line ||
+        (ledgers_turn() == TURN_WITHOUT_CUTS && world.newest_cut_ms != 0)) {
         return;
     }
     if (worker->held.line != 0 &&
@@ -98,7 +99,8 @@ void cuts_choose(const char *state, struct cluster *backup)
     }
     note("its cut is %s", cut);
     check_belongs(cut, state, backup);
-    memmove(backup->cuts + 1, backup->cuts, sizeof(backup->cuts) - sizeof(backup->cuts[0]));
+    CHECK(backup->cut_count < LINES);
+    memmove(backup->cuts + 1, backup->cuts, backup->cut_count++ * sizeof(backup->cuts[0]));
     backup->cuts[0] = (struct archive_cut){backup->line, world.cut_ms};
     for (uint32_t shard = 0; shard < SHARDS; shard++) {
         const struct batch **promised = &world.promised[shard];

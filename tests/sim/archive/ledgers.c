@@ -3,12 +3,17 @@
  * all that its last snapshot needs, and no deletion without its copy. */
 #include "tests/sim/archive/world.h"
 
-/* After more, a restore may report as damage what an earlier one had given up beyond its cut. */
-enum { LEDGER_RESTORES_MAX = 2 };
-
 void ledgers_begin(void)
 {
     world.ledgers[once_in(2)].ahead_ms = rng_below(&world.rng, CLOCKS_MS);
+}
+
+enum ledger_turn ledgers_turn(void)
+{
+    if (!world.has_ledgers || world.seed % 4 != 1 || world.is_quiet || world.restores == 0) {
+        return TURN_ORDINARY;
+    }
+    return world.restores % 2 == 1 ? TURN_WITHOUT_CUTS : TURN_IDLE;
 }
 
 /* ---- leaders ---- */
@@ -102,8 +107,7 @@ void ledger_check_change(const struct archive_change *change, const struct archi
 bool ledgers_may_be_lost(void)
 {
     uint64_t anew_ms = max_u64(world.ledgers[0].anew_ms, world.ledgers[1].anew_ms);
-    return world.restores < LEDGER_RESTORES_MAX &&
-           (anew_ms == 0 || world.state_ms > anew_ms + CLOCKS_MS);
+    return world.restores < LINES - 1 && (anew_ms == 0 || world.state_ms > anew_ms + CLOCKS_MS);
 }
 
 void ledgers_note_loss(void)
@@ -144,6 +148,12 @@ void ledger_check_restored(const struct archive_row *row, const struct batch *ti
     if (tip != NULL && row->first.offset > max_u64(tip->floor, ledger->late_start)) {
         fail("A51: ledger %u is restored from offset %llx on, but its snapshot needs %llx", shard,
              (unsigned long long)row->first.offset, (unsigned long long)tip->floor);
+    }
+    for (uint32_t i = 0; i < row->range_count; i++) {
+        if (row->ranges[i].kind == ARCHIVE_DAMAGED) {
+            fail("A61: ledger %u is restored with damage, although the store has lost nothing",
+                 shard);
+        }
     }
     ledger->restored = tip;
     if (ledger->awaits_check && tip != NULL && other->restored != NULL) {

@@ -70,7 +70,7 @@ static struct odds choose_odds(void)
     odds.rival = once_in(2) ? 4 : 40;
     if (world.has_ledgers) {
         odds.split = odds.recovery = 0;
-        odds.restore_all = 3000;
+        odds.restore_all = world.seed % 2 == 0 ? 3000 : 700;
     } else if (once_in(4)) { /* a second disaster may cost more than the damaged piece */
         odds.damage = STEPS / 3;
     } else {
@@ -86,10 +86,11 @@ static void run_brokers(const struct odds *odds)
     if (!world.logs[shard].is_up) {
         return;
     }
-    if (once_in(odds->append)) {
+    bool is_idle = ledgers_turn() == TURN_IDLE;
+    if (!is_idle && once_in(odds->append)) {
         log_append(shard);
     }
-    if (world.has_ledgers) {
+    if (!is_idle && world.has_ledgers) {
         ledger_run(shard);
     }
     if (once_in(10)) {
@@ -124,8 +125,8 @@ static void run_disasters(const struct odds *odds)
     if (once_in(odds->backup) && world.restores < RESTORES_MAX) {
         controllers_restore_backup();
     }
-    if (once_in(odds->restore_all) && world.restores < RESTORES_MAX &&
-        (!world.has_ledgers || ledgers_may_be_lost())) {
+    if (once_in(odds->restore_all) &&
+        (world.has_ledgers ? ledgers_may_be_lost() : world.restores < RESTORES_MAX)) {
         (void)controllers_restore_all();
     }
     if (once_in(odds->damage) && world.damaged_shard == 0) {

@@ -87,6 +87,7 @@ static enum status remove_object(void *context, const char *name, struct error *
         CHECK(strcmp(name, archive_marker_name(archive_name_line(name)).text) == 0);
         return STATUS_OK;
     }
+    check_deletion(name);
     if (world.denies_deletes) {
         return task_receive(context, STATUS_DENIED, error);
     }

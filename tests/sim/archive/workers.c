@@ -35,7 +35,8 @@ struct archive_view view_of(const struct cluster *cluster, uint64_t now_ms)
     view.has_version_8 = world.seed % 7 != 0;
     view.is_own_log = world.has_cuts;
     view.is_ledger = world.has_ledgers;
-    memcpy(view.restored_cuts, cluster->cuts, sizeof(view.restored_cuts));
+    view.restored_cuts = cluster->cuts;
+    view.restored_cut_count = cluster->cut_count;
     return view;
 }
 

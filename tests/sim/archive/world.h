@@ -70,7 +70,8 @@ struct cluster {
     uint32_t old_line_count, shard_count;
     bool owns_old_lines, is_from_archive;
     uint64_t lease, index, needed_index;
-    struct archive_cut cuts[ARCHIVE_CUTS_MAX];
+    struct archive_cut cuts[LINES];
+    uint32_t cut_count;
     struct archive_row rows[SHARDS]; /* state 0: it has none */
 };
 
@@ -305,12 +306,17 @@ void cuts_check_restored(const struct archive_row *row, const struct batch *tip)
 /* ---- ledgers.c ---- */
 
 void ledgers_begin(void);
+/* In every fourth seed, lines take turns. One writes no second cut, so that its restore gives much up.
+ * The next gets no messages, so that it ends below the offsets that were given up. */
+enum ledger_turn { TURN_ORDINARY, TURN_WITHOUT_CUTS, TURN_IDLE };
+enum ledger_turn ledgers_turn(void);
 /* Now and then a snapshot or a transfer. */
 void ledger_run(uint32_t shard);
 void ledger_trim(uint32_t shard);
 uint64_t ledger_append_ms(uint32_t shard);
 void ledger_check_change(const struct archive_change *change, const struct archive_row *before);
-/* False between a chain that begins anew and the next state: a restore may report the gap as damage. */
+/* False when no line is left, and between a chain that begins anew and the next state: a restore may
+ * report the gap as damage. */
 bool ledgers_may_be_lost(void);
 /* The cluster is lost, and its cut is chosen. */
 void ledgers_note_loss(void);
@@ -329,6 +335,8 @@ struct archive_view view_of(const struct cluster *cluster, uint64_t now_ms);
 
 /* A1, A2, A6: of whatever a worker writes. */
 void check_upload(const char *name, struct bytes body);
+/* A18: of whatever a worker deletes. */
+void check_deletion(const char *name);
 void check_row(const struct archive_row *before, const struct archive_row *after);
 /* All that the shard had committed before this time is to survive a restore. */
 void check_promise(uint32_t shard, uint64_t safe_ms);
