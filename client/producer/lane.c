@@ -9,6 +9,7 @@
 #include "base/random.h"
 #include "base/text.h"
 #include "client/producer/producer.h"
+#include "client/producer/stall.h"
 #include "client/producer/strict.h"
 
 void lane_init(struct lane *lane, struct weir_producer *producer, uint32_t shard,
@@ -178,6 +179,51 @@ static bool take_reply(struct producer_batch *batch, struct bytes body, uint32_t
     *out_pace_ms = reply->pace_ms;
     weir__put_reply__free_unpacked(reply, NULL);
     return true;
+}
+
+/* ---- why it waits ---- */
+
+struct progress_check {
+    struct net_mail mail;
+    struct weir_producer *producer;
+    struct waiter waiter;
+};
+
+static void on_progress_check(struct net_mail *mail)
+{
+    struct progress_check *check = CONTAINER_OF(mail, struct progress_check, mail);
+    const struct weir_producer *producer = check->producer;
+    const char *refusal = NULL;
+    char why[CLUSTER_WHY_BYTES] = "no shard has answered";
+    bool is_sending = false;
+    for (uint32_t i = 0; i < producer->lane_count; i++) {
+        const struct lane *lane = producer->lanes[i];
+        if (delivery_idle(&lane->delivery)) {
+            continue;
+        }
+        uint32_t serial = 0;
+        const struct session *session = session_with(lane, lane->leader, &serial);
+        if (lane->refusal[0] != '\0') {
+            refusal = lane->refusal;
+        } else if (session == NULL) {
+            cluster_why_not(producer->client->cluster, producer->stream, lane->shard, lane->leader,
+                            why);
+        } else if (session_is_sending(session, ATTEMPT_MS)) {
+            is_sending = true;
+        }
+    }
+    struct weir_error error;
+    (void)handle_error(&error, STATUS_TIMEOUT, "%s", refusal != NULL ? refusal : why);
+    waiter_wake(&check->waiter, NULL, is_sending && refusal == NULL ? NULL : &error);
+}
+
+enum weir_status producer_check_progress(struct weir_producer *producer, struct weir_error *error)
+{
+    CHECK(producer->client->own_thread && !handle_is_own_thread(producer->client));
+    struct progress_check check = {.mail.run = on_progress_check, .producer = producer};
+    waiter_init(&check.waiter);
+    net_mailbox_send(producer->client->mailbox, &check.mail);
+    return waiter_wait(&check.waiter, NULL, error);
 }
 
 /* ---- pacing ---- */

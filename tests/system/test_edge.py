@@ -15,7 +15,7 @@ from harness import Administrator, Cluster, wait_for
 from harness.base import FAKETIME, CommandFailed, wait_until
 from harness.clients import unique
 from harness.feeder import Feeder
-from harness.flows import crash, expect_counts
+from harness.flows import counts_of, crash, expect_counts
 from harness.network import HUB
 from markdown import blocks
 from old_programs import programs_of, releases
@@ -140,7 +140,10 @@ def test_the_guide(edge, centre, tmp_path):
     def typed(cluster, text):
         return cluster.run("bash", "-ec", f"cd {tmp_path}\n" + text.replace("centre.example:7301", centre.env["WEIR_BOOTSTRAP"])).stdout
     typed(centre, at_centre)
-    typed(edge, at_edge)
+    key = edge.run("weirctl", "key", "create", "operator", "--policy", "AdministratorAccess", "--export").stdout
+    operator = "unset WEIR_CERT WEIR_KEY\n" + key
+    wait_until(lambda: edge.run("bash", "-c", operator + "weirctl stream list", check=False).returncode == 0, 30, "the key is unknown", every=0.5)
+    typed(edge, operator + at_edge)  # the centre's key must not replace the operator's own
     wait_until(lambda: typed(centre, read) == output, 30, lambda: typed(centre, read), every=0.5)
     expect_counts(edge, "delivery/up", delivered=1)
     assert "centre, stream all-readings" in edge.run("weirctl", "delivery", "describe", "up").stdout
@@ -300,6 +303,20 @@ def test_health_names_a_silent_centre(edge, centre):
     link.expect_all()
 
 
+def test_a_full_centre_is_named(edge, centre):
+    link = Link(edge, centre)
+    link.put(100, pad=100)
+    link.expect_all()
+    centre.run("weirctl", "team", "set", "full", "--prefix", link.into, "--stored-bytes", "1KiB")
+
+    def is_named():
+        link.put(1)
+        return "quota" in link.problem()
+    wait_until(is_named, 90, link.problem, every=2)
+    centre.run("weirctl", "team", "delete", "full")
+    link.expect_all()
+
+
 @pytest.mark.parametrize("hours", [5, 25])
 def test_an_outage_in_the_middle_of_a_window(bin_dir, hours):
     with small_cluster(bin_dir, 0) as centre, small_cluster(bin_dir, 1) as edge:
@@ -349,3 +366,14 @@ def test_a_far_link_with_loss_that_breaks(bin_dir, site):
             site.network.heal()
         link.count = feeder.count
         link.expect_all()
+
+
+@pytest.mark.site
+def test_a_slow_link_is_no_failure(bin_dir, site):
+    """The record needs about half a minute."""
+    with mock.patch.dict(os.environ, WEIR_TEST_BASE_PORT="7600"), small_cluster(bin_dir, 1) as edge:
+        link = Link(edge, site, shards=1)
+        site.far_clients(80, mbit=0.25)
+        link.put(1, pad=900_000)
+        wait_until(lambda: counts_of(edge, f"delivery/{link.name}")["delivered"] == 1, 90, link.problem, every=1)
+        assert "the cluster of target" not in edge.log("delivery-1")

@@ -23,11 +23,14 @@
 #include "base/hex.h"
 #include "base/minmax.h"
 #include "client/handle/handle.h"
+#include "client/producer/stall.h"
 #include "lib/delivery/spec/usable.h"
 
 enum {
     OPEN_MS = 5000,
-    STALL_MS = 20000, /* without an acknowledgement; then the attempt fails, and health says why */
+    STALL_MS =
+        20000, /* without an acknowledgement; then the attempt fails, unless the link is busy */
+    PUT_TIMEOUT_MS = 30 * 60 * 1000, /* a slow link needs minutes for PENDING_BYTES of each lane */
     STOP_LOOK_MS = 100,
     BATCHES_IN_FLIGHT = 32,           /* of 128 KiB: enough for 400 Mbit/s at 80 ms */
     PENDING_BYTES = 4 * 1024 * 1024,  /* in one lane's producer */
@@ -119,6 +122,7 @@ static enum status open_producer(struct forwarder *forwarder, const struct desti
     memcpy(forwarder->stream, spec->into, sizeof(forwarder->stream));
     const struct weir_producer_options options = {
         .identity = identity,
+        .delivery_timeout_ms = PUT_TIMEOUT_MS,
         .buffer_bytes = PENDING_BYTES,
         .when_full = WEIR_WHEN_FULL_FAIL,
         .in_flight = BATCHES_IN_FLIGHT,
@@ -195,15 +199,33 @@ static void on_acknowledged(const struct weir_ack *ack, void *context)
     (void)pthread_mutex_unlock(&flight->lock);
 }
 
+/* With the lock, which is free meanwhile. Fails the flight unless a slow link is still carrying it. */
+static void check_stall(struct flight *flight, struct weir_producer *producer)
+{
+    uint64_t before = flight->answers;
+    struct weir_error why = {0};
+    (void)pthread_mutex_unlock(&flight->lock);
+    enum weir_status status = producer_check_progress(producer, &why);
+    (void)pthread_mutex_lock(&flight->lock);
+    if (status != WEIR_OK && flight->answers == before) {
+        struct error stall;
+        (void)error_set(&stall, STATUS_TIMEOUT, "it has acknowledged no record for 20 seconds: %s",
+                        why.text);
+        note_put_failure(flight, WEIR_TIMEOUT, stall.text);
+    }
+}
+
 /* With the lock. Returns after a further acknowledgement, or with a failure. */
-static void await_answer(struct flight *flight, const atomic_bool *stop)
+static void await_answer(struct flight *flight, struct weir_producer *producer,
+                         const atomic_bool *stop)
 {
     uint64_t before = flight->answers, until_ms = clock_steady_ms() + STALL_MS;
     while (flight->answers == before && flight->failure.status == WEIR_OK) {
         if (atomic_load(stop)) {
             note_put_failure(flight, WEIR_CANCELLED, "the shard is given up");
         } else if (clock_steady_ms() >= until_ms) {
-            note_put_failure(flight, WEIR_TIMEOUT, "it has acknowledged no record for 20 seconds");
+            check_stall(flight, producer);
+            until_ms = clock_steady_ms() + STALL_MS;
         } else {
             (void)clock_wait(&flight->acknowledged, &flight->lock, clock_after_ms(STOP_LOOK_MS));
         }
@@ -230,7 +252,7 @@ static void put_all(struct flight *flight, struct weir_producer *producer,
         } else if (status == WEIR_BUSY && flight->waiting == 0) {
             sched_yield(); /* libweir frees the room just after the last acknowledgement */
         } else if (status == WEIR_BUSY && flight->answers == answers) {
-            await_answer(flight, stop);
+            await_answer(flight, producer, stop);
         } else if (status != WEIR_OK && status != WEIR_BUSY) {
             note_put_failure(flight, status, weir_status_text(status));
         }
@@ -288,7 +310,7 @@ static enum status fly(struct forwarder *forwarder, struct progress *p, const at
     (void)pthread_mutex_lock(&flight.lock);
     put_pending(&flight, forwarder->producer, p->group, tickets, stop);
     while (flight.waiting > 0 && flight.failure.status == WEIR_OK) {
-        await_answer(&flight, stop);
+        await_answer(&flight, forwarder->producer, stop);
     }
     bool has_failed = flight.failure.status != WEIR_OK;
     (void)pthread_mutex_unlock(&flight.lock);
