@@ -417,6 +417,33 @@ static void flip_headers(struct run *r, bool all)
     flip_range(r, "identity", 0, 64, all);
 }
 
+/* A block of a bulk file is written over an earlier one. Both begin with a batch, so a segment's
+ * extent may then point at a sound batch that has higher offsets, or belongs to another shard. */
+static void misdirect_blocks(struct run *r)
+{
+    for (uint32_t i = 0; i < r->good.entry_count; i++) {
+        char path[160];
+        path_of(&r->good, i, path);
+        const struct trace_node *good = &r->good.node[r->good.entry[i].node];
+        bool is_journal = !good->is_dir && strncmp(path, "journal/", 8) == 0;
+        for (uint64_t to = 0; is_journal && to + 4096 <= good->size; to += 4096) {
+            for (uint64_t from = to + 4096; from + 4096 <= good->size; from += 4096) {
+                if (memcmp(good->data + to, "WJBH", 4) != 0 ||
+                    memcmp(good->data + from, "WJBH", 4) != 0) {
+                    continue;
+                }
+                struct image image;
+                image_copy(&r->good, &image);
+                memcpy(image_file(&image, path)->data + to, good->data + from, 4096);
+                (void)snprintf(r->what, sizeof(r->what), "%.90s: block %u written over block %u",
+                               path, (unsigned)(from / 4096), (unsigned)(to / 4096));
+                trial(r, &image);
+                image_release(&image);
+            }
+        }
+    }
+}
+
 static uint64_t number(int argc, char **argv, const char *name, uint64_t otherwise)
 {
     for (int i = 1; i + 1 < argc; i++) {
@@ -437,6 +464,9 @@ int main(int argc, char **argv)
     r->m.after = calloc(1U << 16, sizeof(*r->m.after));
     CHECK(r->m.after != NULL);
     prepare(r, number(argc, argv, "--seed", 1), number(argc, argv, "--bulk", 0));
+    if (r->f.options.bulk_bytes > 0) {
+        misdirect_blocks(r);
+    }
     flip_headers(r, all);
     for (uint64_t i = 0; i < count; i++) {
         random_damage(r);

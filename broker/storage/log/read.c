@@ -157,7 +157,8 @@ static enum status take_batches(struct read_job *job, const struct segment_scan 
     while (scan->at + used < job->limit && used < job->max_bytes) {
         struct batch_header h;
         status = load_batch(job, scan, used, &h);
-        if (status == STATUS_OK &&
+        /* A misplaced batch is damage, also if its offsets are beyond what is wanted. */
+        if ((status == STATUS_OK || status == STATUS_MORE) &&
             (h.shard != job->shard ||
              (has_point && (h.base_offset != point.end || h.prev_crc != point.crc)))) {
             status = STATUS_CORRUPT;
