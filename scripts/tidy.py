@@ -153,7 +153,7 @@ PARTS = {
                     "lib/objects lib/oidc lib/process lib/topics proto/net lib/gzip lib/record",
     "apps/cli": "lib/flow lib/access lib/analytics lib/archive apps/status lib/topics lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec "
                 "apps/analytics/definition apps/analytics/live lib/usage lib/record lib/record/file lib/gzip lib/sql/plan "
-                "apps/analytics/prepare apps/analytics/tables lib/sql/task client/admin client/reader proto/schema proto/wire lib/kafka_topic",
+                "apps/analytics/prepare apps/analytics/tables lib/sql/task client/admin client/queue client/reader proto/schema proto/wire lib/kafka_topic",
 }
 # Folders whose headers are all public; and everywhere the list of what mutants leave out.
 OPEN = ("lib/kafka_topic",
@@ -173,7 +173,7 @@ PUBLIC = ("lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/sql/value/rules.h",
           "client/admin/app_group.h", "client/admin/stream_key.h", "client/consumer/memo.h", "lib/function/attempt.h",
           "client/admin/audit.h", "client/admin/whole.h", "client/admin/kafka_groups.h", "lib/team/stream_limits.h",
           "broker/stream/api/ordered.h", "broker/stream/shard/ordinals.h",
-          "broker/stream/shard/floor.h", "client/admin/trim.h",
+          "broker/stream/shard/floor.h", "client/admin/trim.h", "client/queue/by_id.h",
           "client/admin/empty_shard.h", "controller/active/sizes.h", "controller/active/providers.h", "controller/gateway/key_pairs.h",
           "controller/gateway/verifiers.h",
           "controller/core/election/backlog.h", "controller/active/copies.h", "controller/active/damage.h", "controller/active/stamps.h",

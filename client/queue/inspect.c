@@ -1,4 +1,5 @@
 /* The calls about a whole queue's messages: inspect and purge. */
+#include "client/queue/by_id.h"
 #include "client/queue/call.h"
 #include "proto/schema/in_arena.h"
 
@@ -112,6 +113,17 @@ enum weir_status weir_queue_inspect(struct weir_client *client, const char *queu
                                     struct weir_queue_view **out, struct weir_error *error)
 {
     return queue_call_wait(build_look(client, queue, query), timeout_ms, out, error);
+}
+
+enum weir_status queue_inspect_by_id(struct weir_client *client, const char *queue, uint64_t id,
+                                     const struct weir_queue_query *query, uint32_t timeout_ms,
+                                     struct weir_queue_view **out, struct weir_error *error)
+{
+    struct queue_call *call = build_look(client, queue, query);
+    if (call != NULL) {
+        call->target.queue = id;
+    }
+    return queue_call_wait(call, timeout_ms, out, error);
 }
 
 enum weir_status weir_queue_inspect_async(struct weir_client *client, const char *queue,

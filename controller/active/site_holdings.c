@@ -72,7 +72,7 @@ static void holdings_add_queues(const struct holdings_survey *s)
                     holdings_has_stream(s, (uint32_t)(row->layouts[i]->parts[k]->ledger >> 32));
             }
         }
-        if (has_part && holdings_existed(s, row->created_ms)) {
+        if (has_part && row->topic == 0 && holdings_existed(s, row->created_ms)) {
             holdings_add(s, FLOW_KIND(QUEUE), row->name, s->out->queues, &s->out->n_queues);
         }
         row = db_queue_next(s->c->db, "", row->name, s->arena);

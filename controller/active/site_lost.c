@@ -6,6 +6,7 @@
 #include "controller/active/flows.h"
 #include "controller/active/site.h"
 #include "controller/core/lag/lag.h"
+#include "proto/schema/archive_rules.h"
 
 enum {
     LOST_QUEUES_MAX = 1000, /* that one request reads */
@@ -50,7 +51,10 @@ static bool lost_count_shard(const struct controller *c, uint64_t shard, Weir__S
     out->records = UINT64_MAX;
     out->offset = end;
     if (size != NULL) {
-        out->offset = end <= size->end ? end : 0; /* it began beyond all offsets, and so empty */
+        /* The successor also resumes beyond the last record if a SEAL or a new leader's batch follows
+         * that record. Then it lacks nothing. */
+        bool began_empty = end > size->end && end % (UINT64_C(1) << ARCHIVE_EMPTY_SHIFT) == 0;
+        out->offset = began_empty ? 0 : end;
         out->records = lag_behind_records(size, out->offset);
         out->is_upper_bound = lag_is_upper_bound(size, out->offset, false);
     }
@@ -95,6 +99,7 @@ static Weir__SiteLost__Queue *lost_describe_queue(const struct controller *c,
     }
     weir__site_lost__queue__init(out);
     out->name = row->name;
+    out->entrance = row->topic != 0 ? row->id : 0;
     out->parts = list;
     for (size_t i = 0; i < row->n_layouts; i++) {
         for (size_t k = 0; k < row->layouts[i]->n_parts; k++) {

@@ -9,6 +9,9 @@
 /* As `before` of a RECOVER_SHARD: all records are given up, and the shard starts empty. */
 #define ARCHIVE_BEFORE_ALL UINT64_MAX
 
+/* A shard that comes back empty begins at the offset `generation << ARCHIVE_EMPTY_SHIFT`. */
+enum { ARCHIVE_EMPTY_SHIFT = 40 };
+
 /* A50: the stream is not archived, and `archive set --all` asks for it. */
 static inline bool archive_would_cover(const Weir__ArchiveSettings *archive,
                                        const Weir__StreamAttributes *stream)

@@ -1,11 +1,15 @@
 """A cluster says what a restore would lose and has lost, and a replaced cluster stops. The commands are those of
 docs/operating/restore.md."""
+import concurrent.futures
+import contextlib
 import glob
+import itertools
 import os
 import pathlib
 import re
 import shlex
 import shutil
+import signal
 import time
 import urllib.error
 import urllib.request
@@ -103,13 +107,13 @@ def consume(kafka, topic, count, **settings):
 
 @pytest.mark.main
 def test_what_comes_back_empty_is_named_before_and_after(archive):
-    cluster, lost = archive.cluster, {"streams": ["invoices"], "queues": ["jobs"], "topics": ["news"]}
+    cluster, lost = archive.cluster, {"streams": ["invoices"], "queues": ["jobs"], "topics": ["news.fifo"]}
     archive.create("orders")
     cluster.create("invoices", 1)
     cluster.run("weir", "queue", "create", "jobs")
-    Administrator(cluster).sns.create_topic(Name="news")
+    Administrator(cluster).sns.create_topic(Name="news.fifo", Attributes={"FifoTopic": "true"})  # its hidden queue is not named
     assert lost.items() <= archive.status()["unprotected"].items()
-    assert re.search(r"streams +invoices\n +queues +jobs\n +topics +news\n", ctl(archive, "archive status").stdout)
+    assert re.search(r"streams +invoices\n +queues +jobs\n +topics +news.fifo\n", ctl(archive, "archive status").stdout)
     wait_safe(archive)
     lose(cluster)()
     fetch_state(archive)
@@ -117,7 +121,7 @@ def test_what_comes_back_empty_is_named_before_and_after(archive):
     cluster.create("later", 1)
 
     finding = archive.wait("health names them", lambda: archive.findings().get("restored_empty"))
-    assert "1 stream (invoices), 1 queue (jobs), 1 topic (news)" in finding["what"]
+    assert "1 stream (invoices), 1 queue (jobs), 1 topic (news.fifo)" in finding["what"]
     assert lost.items() <= archive.status()["came_back_empty"].items()
     archive.wait("an event names them", lambda: "these queues came back empty: jobs" in ctl(archive, "events").stdout)
     audit = ctl(archive, "audit --changes --from 1h", check=False)
@@ -158,8 +162,11 @@ def assert_refuses_all(old, admin, topic):
 
     def client(service):
         return admin.client(service, attempts=1, read_timeout=3)
-    for call in (lambda: client("kinesis").put_record(StreamName="orders", PartitionKey="k", Data=b"stray"),
-                 lambda: client("sns").publish(TopicArn=topic, Message="stray"),
+    with pytest.raises(ClientError, match="was replaced"):
+        client("kinesis").put_record(StreamName="orders", PartitionKey="k", Data=b"stray")
+    with pytest.raises(ClientError, match="was replaced"):
+        admin.client("sqs", attempts=1, read_timeout=60).create_queue(QueueName="stray")
+    for call in (lambda: client("sns").publish(TopicArn=topic, Message="stray"),
                  lambda: client("sqs").send_message(QueueUrl=admin.sqs.get_queue_url(QueueName="jobs")["QueueUrl"], MessageBody="stray"),
                  lambda: client("dynamodb").put_item(TableName="leases", Item={"leaseKey": {"S": "stray"}})):
         with pytest.raises((ClientError, BotoCoreError)):
@@ -227,6 +234,54 @@ def test_a_replaced_site_stops_and_counts_what_only_it_has(archive, other, subsc
     assert subscriber.next("Notification")["Message"] == "from the new site"
     assert not new.status()["needs_adoption"]
     assert "has not been replaced" in ctl(new, "site lost", check=False).stderr
+
+
+def test_closed_shards_quiet_streams_and_fifo_topics_are_counted_exactly(archive, other):
+    """The logs of the first two end with batches that are no records. The power fails while messages of the topic are on their way
+    from its entrance to its stream."""
+    def publish(group):
+        with contextlib.suppress(ClientError, BotoCoreError):
+            for n in itertools.count():
+                names = [f"{group}-{n}-{i}" for i in range(10)]  # large batches keep the relay behind
+                sns.publish_batch(TopicArn=topic, PublishBatchRequestEntries=[
+                    {"Id": name, "Message": name.ljust(25000), "MessageGroupId": group, "MessageDeduplicationId": name} for name in names])
+                published.extend(names)
+    cluster, published = archive.cluster, []
+    ctl(archive, "archive set --all --allow-clear")
+    sns = Administrator(cluster).client("sns", attempts=1, read_timeout=10)
+    topic = sns.create_topic(Name="prices.fifo", Attributes={"FifoTopic": "true"})["TopicArn"]
+    sns.publish(TopicArn=topic, Message="saved", MessageGroupId="a", MessageDeduplicationId="saved")
+    for name in "resharded", "quiet":
+        cluster.create(name, 1)
+        put(archive, name, "saved\n" * 3)
+    ctl(archive, "stream reshard resharded 2")
+    cut_power(archive)
+    start(archive)
+    put(archive, "resharded", "saved\n")
+    wait_safe(archive)
+    cluster.local("term", "archivist-1")
+    put(archive, "resharded", "lost\n")
+    brokers = [cluster.pid(name) for name in cluster.names() if name.startswith("broker")]
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        try:
+            pool.map(publish, "abcdefgh")
+            archive.wait("messages are published", lambda: len(published) > 300)
+        finally:
+            for pid in brokers:
+                os.kill(pid, signal.SIGKILL)
+    cluster.local("down")
+    fetch_state(archive)
+    new = restore_beside(archive, other)
+    ctl(new, "archive adopt --yes")
+    wait_role(new, "primary")
+    new.wait("the claim is stored", lambda: len(claims(new)) == 2)
+    start(archive)
+    wait_role(archive, "replaced")
+
+    lost = archive.wait("all is counted", lambda: cluster.json("weirctl", "site", "lost")["lost"], through=["could not be counted"])
+    printed = ctl(archive, "site lost --topic prices.fifo").stdout.split()
+    assert [(row["name"], row["count"]) for row in lost] == [("resharded", 1), ("prices.fifo", len(printed))]
+    assert len(set(printed)) == len(printed) and set(published) <= set(printed) and "saved" not in printed
 
 
 def test_a_site_that_returns_right_after_the_adoption_stops(archive, other):

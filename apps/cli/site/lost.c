@@ -12,6 +12,7 @@
 #include "base/cleanup.h"
 #include "base/stream_name.h"
 #include "client/admin/admin.h"
+#include "client/queue/by_id.h"
 #include "proto/schema/archive.pb-c.h"
 #include "proto/wire/message_id.h"
 
@@ -105,10 +106,12 @@ static bool lost_has_message(const struct lost *lost, const Weir__SiteLost__Queu
            (message->source_queue[0] != '\0' && queue->parts[0]->offset == 0);
 }
 
-static int lost_scan_queue(const struct lost *lost, const Weir__SiteLost__Queue *queue, bool prints,
-                           uint64_t *out_count)
+/* `printed` is the name of the queue or topic whose messages are printed, or NULL. The messages in a FIFO
+ * topic's entrance count for that topic. */
+static int lost_scan_queue(struct lost *lost, const Weir__SiteLost__Queue *queue,
+                           const char *printed, uint64_t *out_count)
 {
-    const struct program *program = lost->program;
+    struct program *program = lost->program;
     struct weir_queue_query query = {.type = WEIR_QUEUE_PEEK, .max_messages = WEIR_QUEUE_BATCH_MAX};
     struct weir_queue_view *page = NULL;
     int code = EXIT_CODE_OK;
@@ -117,15 +120,20 @@ static int lost_scan_queue(const struct lost *lost, const Weir__SiteLost__Queue 
         struct weir_error error;
         query.after = previous;
         page = NULL;
-        if (weir_queue_inspect(program->client, queue->name, &query, program->timeout_ms, &page,
-                               &error) != WEIR_OK) {
+        if (queue_inspect_by_id(program->client, queue->name, queue->entrance, &query,
+                                program->timeout_ms, &page, &error) != WEIR_OK) {
             code = program_fail(program, error.status, "queue %s: %s", queue->name, error.text);
         }
         weir_queue_view_free(previous);
         for (size_t i = 0; page != NULL && i < page->message_count && code == EXIT_CODE_OK; i++) {
-            if (lost_has_message(lost, queue, &page->messages[i])) {
+            if (!lost_has_message(lost, queue, &page->messages[i])) {
+                continue;
+            }
+            if (queue->entrance != 0) {
+                code = lost_topics_add_waiting(program, &page->messages[i], printed, &lost->topics);
+            } else {
                 ++*out_count;
-                code = !prints || queue_print_message(program, &page->messages[i])
+                code = printed == NULL || queue_print_message(program, &page->messages[i])
                            ? EXIT_CODE_OK
                            : EXIT_CODE_FAILED;
             }
@@ -135,11 +143,11 @@ static int lost_scan_queue(const struct lost *lost, const Weir__SiteLost__Queue 
     return code;
 }
 
-static int lost_print_queue(const struct lost *lost, const char *name)
+static int lost_print_queue(struct lost *lost, const char *name)
 {
     for (size_t i = 0; i < lost->queue_count; i++) {
-        if (strcmp(lost->queues[i]->name, name) == 0) {
-            return lost_scan_queue(lost, lost->queues[i], true, &(uint64_t){0});
+        if (lost->queues[i]->entrance == 0 && strcmp(lost->queues[i]->name, name) == 0) {
+            return lost_scan_queue(lost, lost->queues[i], name, &(uint64_t){0});
         }
     }
     return program_fail(lost->program, WEIR_NOT_FOUND,
@@ -153,6 +161,11 @@ static int lost_scan_topics(struct lost *lost, const char *printed)
     for (size_t i = 0; i < lost->first->n_streams && code == EXIT_CODE_OK; i++) {
         if (stream_is_of_topics(lost->first->streams[i]->name)) {
             code = lost_topics_scan(lost->program, lost->first->streams[i], printed, &lost->topics);
+        }
+    }
+    for (size_t i = 0; i < lost->queue_count && code == EXIT_CODE_OK; i++) {
+        if (lost->queues[i]->entrance != 0) {
+            code = lost_scan_queue(lost, lost->queues[i], printed, &(uint64_t){0});
         }
     }
     return code;
@@ -234,7 +247,7 @@ static void lost_add_queue(struct lost *lost, const Weir__SiteLost__Queue *queue
 {
     struct lost_row row = {.kind = "queue", .name = queue->name};
     (void)snprintf(row.command, sizeof(row.command), "weirctl site lost --queue %s", queue->name);
-    if (lost_scan_queue(lost, queue, false, &row.count) != EXIT_CODE_OK) {
+    if (lost_scan_queue(lost, queue, NULL, &row.count) != EXIT_CODE_OK) {
         row.count = UINT64_MAX;
     } else {
         lost->messages += row.count;
@@ -275,7 +288,9 @@ static int lost_print_list(struct lost *lost)
         }
     }
     for (size_t i = 0; i < lost->queue_count; i++) {
-        lost_add_queue(lost, lost->queues[i]);
+        if (lost->queues[i]->entrance == 0) {
+            lost_add_queue(lost, lost->queues[i]);
+        }
     }
     lost_add_topics(lost);
     if (program->json) {

@@ -56,14 +56,17 @@ static int lost_topic_print(struct program *program, const Weir__TopicRecord *me
     return program_print_json(program, &json);
 }
 
-static int lost_topic_visit(const struct topics_scan *scan, const struct weir_read_record *record)
+/* `waiting` is the sequence number of a message in an entrance, and 0 for a record of a stream. A relay
+ * deletes a message after it has put it, so the message may be in both. */
+static int lost_topic_visit(const struct topics_scan *scan, struct bytes record,
+                            uint64_t published_ms, uint64_t waiting)
 {
     AUTO(arena_release) struct arena arena = {0};
     struct lost_topics *all = scan->all;
     const Weir__TopicRecord *message =
-        record->data_size == 0 || record->data[0] != FORMAT_TOPIC
+        record.size == 0 || record.data[0] != FORMAT_TOPIC
             ? NULL
-            : weir__topic_record__unpack(IN_ARENA(&arena), record->data_size - 1, record->data + 1);
+            : weir__topic_record__unpack(IN_ARENA(&arena), record.size - 1, record.data + 1);
     if (message == NULL) {
         return program_fail(scan->program, WEIR_CORRUPT, "a record of a topic cannot be decoded");
     }
@@ -80,10 +83,14 @@ static int lost_topic_visit(const struct topics_scan *scan, const struct weir_re
         all->topics[at] = (struct lost_topic){.id = message->topic};
         code = lost_topic_name(scan->program, &all->topics[at]);
     }
+    if (waiting != 0 && waiting <= all->topics[at].relayed) {
+        return code;
+    }
+    all->topics[at].relayed = waiting != 0 ? waiting : message->sequence_number;
     all->topics[at].messages++;
     return code == EXIT_CODE_OK && scan->printed != NULL &&
                    strcmp(scan->printed, all->topics[at].name) == 0
-               ? lost_topic_print(scan->program, message, record->position.arrival_ms)
+               ? lost_topic_print(scan->program, message, published_ms)
                : code;
 }
 
@@ -99,7 +106,9 @@ static int lost_topics_read(const struct topics_scan *scan, struct weir_reader *
             return program_error(program, &error);
         }
         for (size_t i = 0; i < got->count && code == EXIT_CODE_OK; i++) {
-            code = lost_topic_visit(scan, &got->records[i]);
+            const struct weir_read_record *record = &got->records[i];
+            code = lost_topic_visit(scan, bytes_of(record->data, record->data_size),
+                                    record->position.arrival_ms, 0);
         }
         is_over = got->ended || (got->at_tip && got->count == 0);
         until_ms = got->count > 0 ? clock_steady_ms() + program->timeout_ms : until_ms;
@@ -138,4 +147,12 @@ int lost_topics_scan(struct program *program, const Weir__SiteLost__Stream *stre
         weir_reader_close(reader);
     }
     return code;
+}
+
+int lost_topics_add_waiting(struct program *program, const struct weir_queue_message *message,
+                            const char *printed, struct lost_topics *out)
+{
+    return lost_topic_visit(&(struct topics_scan){program, printed, out},
+                            bytes_of(message->body, message->body_size), message->sent_ms,
+                            message->sequence_number);
 }

@@ -13,7 +13,7 @@
 #include "proto/schema/command_version.h"
 #include "proto/wire/batch.h"
 
-enum { EMPTY_SHIFT = 40, EMPTY_GENERATION_MAX = 255 };
+enum { EMPTY_GENERATION_MAX = 255 };
 
 bool archive_holds_stream(struct db *db, uint32_t stream, struct db_result *result)
 {
@@ -58,7 +58,7 @@ static Weir__ResumePoint point_at(const struct archive_tip *tip)
 /* Beyond every offset that the shard can have had before this generation. */
 static void skip_all_offsets(Weir__ResumePoint *point, uint32_t generation)
 {
-    point->end = min_u64(generation, EMPTY_GENERATION_MAX) << EMPTY_SHIFT;
+    point->end = min_u64(generation, EMPTY_GENERATION_MAX) << ARCHIVE_EMPTY_SHIFT;
     point->epoch = 1;
     point->generation = generation - 1;
 }
