@@ -12,6 +12,7 @@
 #include "proto/schema/metadata.pb-c.h"
 #include "proto/schema/queue_rows.pb-c.h"
 #include "proto/schema/service.pb-c.h"
+#include "proto/schema/site_rules.h"
 #include "proto/schema/table.pb-c.h"
 #include "proto/schema/topic.pb-c.h"
 
@@ -40,7 +41,10 @@ static void finish(struct controller_call *call, enum status status, const char 
 static void give_up(struct controller_call *call, enum status status, const char *text)
 {
     char cause[ERROR_TEXT_BYTES] = "The controllers cannot be reached.";
-    if (status == STATUS_BUSY) {
+    const char *fence = site_refusal(route_settings(call->gateway->options.route));
+    if (fence != NULL) {
+        (void)snprintf(cause, sizeof(cause), "%s", fence);
+    } else if (status == STATUS_BUSY) {
         (void)snprintf(cause, sizeof(cause), "The controllers are busy: %.220s", text);
     }
     finish(call, STATUS_UNAVAILABLE, cause, (struct bytes){0});

@@ -1,6 +1,7 @@
 /* What PutRecord and PutRecords answer. */
 #include "broker/gateway/kinesis/put_private.h"
 #include "lib/aws/cbor_head.h"
+#include "proto/schema/site_rules.h"
 
 static void sequence_of(const struct put_entry *e, char out[SEQNUM_DECIMAL_BYTES])
 {
@@ -39,6 +40,12 @@ void put_refuse_ordering(struct gateway_request *r, struct bytes stream)
                    PRINT_BYTES(stream), gateway_account(r->gateway));
 }
 
+/* A shard of a fenced cluster replies BUSY, whose own text speaks of a limit. NULL: it has another cause. */
+static const char *put_fence_text(const struct put *put, enum status status)
+{
+    return status == STATUS_BUSY ? site_refusal(route_settings(put->r->options->route)) : NULL;
+}
+
 static void add_failure(struct put *put, struct value *to, const struct put_entry *e)
 {
     struct arena *arena = &put->r->arena;
@@ -52,10 +59,11 @@ static void add_failure(struct put *put, struct value *to, const struct put_entr
                          put->stream, account, put->quota != NULL ? " " : "",
                          put->quota != NULL ? put->quota : "");
     } else {
+        const char *fence = put_fence_text(put, e->status);
         value_add_text(arena, to, "ErrorCode", "InternalFailure");
         value_add_format(arena, to, "ErrorMessage",
                          "Internal service failure for shard %s in stream %s under account %s: %s.",
-                         id, put->stream, account, status_text(e->status));
+                         id, put->stream, account, fence != NULL ? fence : status_text(e->status));
     }
 }
 
@@ -134,7 +142,7 @@ static void answer_one(struct put *put)
     } else if (e->state == PUT_FAILED && e->status == STATUS_INVALID && put->ordering.offset != 0) {
         put_refuse_ordering(r, bytes_of_string(put->stream));
     } else if (e->state == PUT_FAILED) {
-        gateway_reject_status(r, e->status, NULL);
+        gateway_reject_status(r, e->status, put_fence_text(put, e->status));
     } else {
         answer_stored(put);
     }
@@ -146,7 +154,7 @@ static void answer_all(struct put *put)
     uint32_t failed = 0;
     enum status refusal = put_entries_refusal(put->entries, put->count);
     if (refusal != STATUS_OK) {
-        gateway_reject_status(r, refusal, NULL);
+        gateway_reject_status(r, refusal, put_fence_text(put, refusal));
         return;
     }
     for (uint32_t i = 0; i < put->count; i++) {
