@@ -212,7 +212,9 @@ void judge_site(struct judge *judge, const Weir__ArchiveStatus *status)
         judge_add(
             judge, ABOUT(CODE(archive_incomplete), "cluster", "", "weirctl archive status"),
             WARNING,
-            "encrypt them, or weirctl archive set --all --allow-clear; to leave a stream out: weirctl stream archive STREAM --off",
+            status->left_out->n_streams == 0 && status->left_out->internal_streams > 0
+                ? "weirctl archive set --all --allow-clear: SQL's positions and last errors are never encrypted, and an error can quote a record"
+                : "encrypt them, or weirctl archive set --all --allow-clear; to leave a stream out: weirctl stream archive STREAM --off",
             "the archive is to have everything, but a restore would not bring back %s", text);
     }
     if (status->watch_left_ms > 0) {

@@ -261,6 +261,19 @@ def test_a_ledger_without_a_survivor_continues_from_the_archive(start):
     assert sorted(queue.take(15) + deleted) == list(range(20))
 
 
+def test_health_says_what_the_state_of_sql_needs(start, tmp_path):
+    archive = start("--all", analysts=1)
+    for name in "items", "copies":
+        archive.cluster.create(name, 1)
+        archive.cluster.run("weirctl", "stream", "encrypt", name)
+    (code := tmp_path / "copy.sql").write_text("CREATE TABLE items (n BIGINT); CREATE TABLE copies (n BIGINT); INSERT INTO copies SELECT n FROM items;")
+    archive.cluster.run("weirctl", "sql", "create", "copy", str(code))
+    advice = "weirctl archive set --all --allow-clear"
+    archive.wait("the advice can be followed", lambda: archive.findings().get("archive_incomplete", {}).get("what_to_do", "").startswith(advice))
+    archive.cluster.run(*advice.split())
+    archive.wait_healthy()
+
+
 def test_sql_goes_on_from_its_state(start):
     """Its input is left out, so nothing could rebuild the total."""
     def last_total():

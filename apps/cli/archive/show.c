@@ -147,7 +147,7 @@ static int print_streams(const struct program *program, const struct weir_archiv
     }
     struct table table;
     table_init(&table, headings, sizeof(headings) / sizeof(headings[0]));
-    struct weir_archive_stream own = {.name = "(SQL and deliveries)"};
+    struct weir_archive_stream own = {.name = "(queues, topics, SQL)"};
     for (size_t i = 0; i < archive->stream_count; i++) {
         if (stream_is_internal(archive->streams[i].name)) {
             add_to_sum(&own, &archive->streams[i]);
