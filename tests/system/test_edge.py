@@ -241,6 +241,8 @@ def test_records_keep_their_bytes_and_keys(edge, centre):
 def test_each_mistake_is_named_and_loses_nothing(edge, centre):
     link = Link(edge, centre, starts=False)
     for options, said in [(("--split", "json"), "--split does not apply"), (("--retry", "1m"), "--retry does not apply"),
+                          (("--delimiter", "none"), "--delimiter does not apply"), (("--no-ids",), "--no-ids does not apply"),
+                          (("--error-prefix", "bad/"), "--error-prefix does not apply"),
                           (("--compression", "gzip"), "zstd or none")]:
         assert said in link.create(*options, check=False).stderr
     assert "--into STREAM" in link.delivery("create", "--stream", link.name, "--target", link.name, check=False).stderr

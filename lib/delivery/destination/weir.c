@@ -40,7 +40,7 @@ static enum status check_secret(const struct target *target, struct error *error
                            "set WEIR_ENDPOINT_KEY to the access key's secret, without white space");
 }
 
-/* The first option that would change records or set them aside. NULL: there is none.
+/* The first option that would change records, set them aside, or have no effect. NULL: there is none.
  *
  * The other cluster recognizes a repeated record by its position here, and takes every position below
  * its newest one as stored. So each record must become exactly one record, and none may be passed over. */
@@ -62,6 +62,16 @@ static const char *option_that_changes_records(const struct spec *spec)
         {spec->prefix[0] != '\0', "--prefix"},
         {spec->backup[0] != '\0', "--backup"},
         {spec->retry_ms != 0, "--retry"},
+        {spec->delimit != SPEC_DELIMIT_MISSING || strcmp(spec->delimiter, "\n") != 0,
+         "--delimiter"},
+        {spec->error_prefix[0] != '\0' && strcmp(spec->error_prefix, "errors/") != 0,
+         "--error-prefix"},
+        {strcmp(spec->time_zone, "UTC") != 0, "--time-zone"},
+        {spec->rotation != SPEC_ROTATE_NEVER, "--rotate"},
+        {spec->no_ids, "--no-ids"},
+        {spec->envelopes, "--hec-events"},
+        {spec->table_columns[0] != '\0', "--table-columns"},
+        {spec->copy_options[0] != '\0', "--copy-options"},
     };
     for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++) {
         if (options[i].is_given) {
