@@ -244,6 +244,8 @@ OTHERS = {
     ("docs/operating/single-sign-on.md", "oidc-issuer"): "the console's configuration: tests/browser/sign_on.py",
     ("docs/operating/iam.md", "weirctl iam denied"): "tells what somebody has done for days: tests/integration/iam.py",
 }
+# These show an output, but need a second cluster. tests/system/test_site.py and test_edge.py type them.
+TYPED_ELSEWHERE = [("docs/operating/restore.md", "weirctl site lost"), ("docs/using/edge.md", "weir get all-readings")]
 
 
 class Reader:
@@ -360,7 +362,7 @@ def is_about(key, block):
 
 def whole(every, outputs):
     """Each block has an output or is in one of the tables, and each line of the tables is about a block."""
-    keys = [*TYPED, *OTHERS]
+    keys = [*TYPED, *TYPED_ELSEWHERE, *OTHERS]
     for block in every:
         expect(block in outputs or any(is_about(key, block) for key in keys),
                f"{block.file}:{block.line} is new: say in {__file__} how it is typed, or why not")
@@ -375,7 +377,7 @@ def main():
     every = [block for block in found if block.language != "output"]
     cases = {}
     for block in every:
-        plain = Typed(block.file, "") if block in outputs else None
+        plain = Typed(block.file, "") if block in outputs and not any(is_about(key, block) for key in TYPED_ELSEWHERE) else None
         if typed := next((typed for typed in TYPED if is_about(typed, block)), plain):
             cases[f"{block.file}:{block.line}: {block.text.splitlines()[0][:40]}"] = (typed, block, outputs.get(block))
     known = "every block of the documents is known"
