@@ -29,7 +29,7 @@ weir_library(sql_operator
 
 weir_library(sql_record
     SOURCES record/reader.c record/cell.c record/nested.c record/json.c record/layout.c record/learn.c record/csv.c record/writer.c record/discover.c
-            record/formats.c
+            record/formats.c record/tombstone.c
     LINK sql_text record_file)
 
 weir_library(sql_plan

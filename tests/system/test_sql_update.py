@@ -5,6 +5,7 @@ import os
 import pathlib
 import signal
 import time
+from unittest import mock
 
 import botocore.auth
 import pytest
@@ -429,6 +430,62 @@ def test_the_clock_before_a_window_is_corrected_by_an_upgrade(own_cluster):
     wait_for("the upgrade has ended", 60, lambda: own_cluster.json("weirctl", "sql", "describe", "old")["state"] == "RUNNING")
     expect(4, [0, 1], [1, 1])
     assert not own_cluster.json("weirctl", "sql", "describe", "old").get("old_rules")
+
+
+def test_the_json_key_of_a_tombstone_is_read_after_an_upgrade(own_cluster):
+    run = own_cluster.run
+    own_cluster.create("t", 1)
+
+    def text(name):
+        return f"""CREATE TABLE t (id STRING PRIMARY KEY NOT ENFORCED);
+            CREATE TABLE o WITH ('stream' = '{name}') AS SELECT COUNT(*) AS n FROM t;"""
+
+    def put(name, record):
+        run("weir", "put", "t", "--key", json.dumps({"id": name}), stdin=json.dumps(record))
+
+    def expect(**counts):
+        for name, count in counts.items():
+            wait_for(f"{name} counts {count}", 60, lambda n=name, c=count: [row[0] for row in rows_of(own_cluster, n)][-1:] == [c])
+
+    def has_old_rules(name):
+        return own_cluster.json("weirctl", "sql", "describe", name).get("old_rules")
+
+    for name, weirctl in ("old", f"{programs_of('4366f038')}/weirctl"), ("new", "weirctl"):
+        own_cluster.create(name, 1)
+        run(weirctl, "sql", "create", name, "-", "--from", "trim-horizon", stdin=text(name))
+    for name in "abc":
+        put(name, {"id": name})
+    expect(old=3, new=3)
+    assert not has_old_rules("old")
+    run("weirctl", "sql", "update", "old", "-", stdin=text("old") + " -- an ordinary update keeps the reading")
+    put("a", None)
+    expect(old=3, new=2)
+    wait_for("the missed tombstone is reported", 60, lambda: has_old_rules("old"))
+    assert not has_old_rules("new")
+
+    assert not own_cluster.json("weirctl", "sql", "upgrade", "old")["lost"]
+    wait_for("the upgrade has ended", 60, lambda: own_cluster.json("weirctl", "sql", "describe", "old")["state"] == "RUNNING")
+    put("a", None)
+    put("b", None)
+    expect(old=1, new=1)
+    assert not has_old_rules("old")
+
+
+def test_the_keys_of_tombstones_wait_for_a_held_upgrade(bin_dir):
+    with Cluster(programs_of("4366f038"), controllers=1, deliveries=0, analysts=1, archivists=0) as cluster:
+        def weirctl(*words, **options):
+            return cluster.run(os.path.join(bin_dir, "weirctl"), *words, **options)
+
+        for name in "t", "o":
+            cluster.create(name, 1)
+        with mock.patch.dict(os.environ, WEIR_HOLD_UPGRADE="true"):
+            for process in cluster.names() + cluster.workers("analyst"):
+                cluster.local("restart", process, "--bin", bin_dir)
+        weirctl("sql", "create", "a", "-", "--from", "trim-horizon", stdin="""CREATE TABLE t (id INT PRIMARY KEY NOT ENFORCED);
+            CREATE TABLE o WITH ('stream' = 'o') AS SELECT id FROM t;""")
+        assert "as in release 1.2" in weirctl("sql", "upgrade", "a").stderr
+        weirctl("upgrade", "finish")
+        wait_for("it gets the new reading", 30, lambda: "as in release 1.2" not in weirctl("sql", "upgrade", "a").stderr)
 
 
 class Readers:

@@ -2,8 +2,11 @@
 
 #include <stdio.h>
 
+#include "base/formats.h"
 #include "base/json_reader.h"
 #include "lib/analytics/fence.h"
+
+_Static_assert((int)DEFINITION_REVISION == (int)FORMAT_SQL_RULES, "raise both together");
 
 static const char *const places[] = {"text", "now", "trim-horizon"};
 
@@ -209,6 +212,7 @@ void definition_write(const struct definition_body *body, struct json *out)
     struct arena arena = {0};
     struct definition_body copy = *body;
     copy.sql = body->revision >= SQL_FENCE_REVISION ? sql_with_fence(&arena, body->sql) : body->sql;
+    copy.revision += body->reads_keys ? REVISION_KEYS_STEP : 0;
     code_object(&(struct codec){.out = out}, code_body, &copy);
     out->failed |= arena.failed;
     arena_release(&arena);
@@ -223,6 +227,8 @@ enum status definition_read(struct bytes text, struct arena *arena, struct defin
     out->sql = sql_without_fence(out->sql);
     /* weirctl of 557dabd writes a body back without its revision. */
     out->revision = has_fence && out->revision == 0 ? SQL_FENCE_REVISION : out->revision;
+    out->reads_keys = out->revision > SQL_RULES_NEWEST && out->revision <= DEFINITION_REVISION;
+    out->revision -= out->reads_keys ? REVISION_KEYS_STEP : 0;
     return !c.failed && (out->sql.size > 0 || out->api.size > 0) ? STATUS_OK : STATUS_CORRUPT;
 }
 

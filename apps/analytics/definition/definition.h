@@ -23,8 +23,12 @@ enum {
 enum definition_from { DEFINITION_FROM_TEXT, DEFINITION_FROM_NOW, DEFINITION_FROM_TRIM_HORIZON };
 
 /* Of bodies that are written now. The text of a body with revision 0 was checked less when it was
- * stored, and runs leniently (plan/plan.h). Later revisions are the version of its rules. */
-enum { DEFINITION_REVISION = SQL_RULES_NEWEST };
+ * stored, and runs leniently (plan/plan.h). Later revisions are the version of its rules.
+ *
+ * Revisions 6 to 8 are stored for SQL_RULES_3 to SQL_RULES_5 with `reads_keys`, and definition_read()
+ * takes them apart again. One number holds both, because an older weirctl writes a body back without
+ * the fields that it does not know. */
+enum { REVISION_KEYS_STEP = 3, DEFINITION_REVISION = SQL_RULES_NEWEST + REVISION_KEYS_STEP };
 
 /* A reference table that is too large for the definition: see tables/tables.h. */
 enum { TABLE_BYTES_MAX = 1 << 30, TABLE_STREAM_NAME_BYTES = 48 };
@@ -80,6 +84,7 @@ struct definition_body {
     struct stored_table stored[DEFINITION_TABLES_MAX]; /* or where they are */
     size_t table_count;
     uint32_t revision;
+    bool reads_keys;          /* as plan_reads_keys(); only from SQL_RULES_3 on */
     uint32_t loss_version;    /* for reports: the last one that has lost state; 0: none */
     uint32_t repeats_version; /* the last one for which the user has accepted repeated results */
     int64_t lossless_ms;      /* when its update was found to lose no state; 0: it may lose some */

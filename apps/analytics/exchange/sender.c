@@ -263,7 +263,8 @@ void sender_put(struct sender *sender, size_t input, uint32_t shard,
                                      .arena = &sender->texts,
                                      .row = on_row,
                                      .error = on_error,
-                                     .context = sender};
+                                     .context = sender,
+                                     .key = record->key};
     CHECK(record->time_ms >= sender->options.from_ms);
     sender->record = record;
     sender->input = input;

@@ -334,6 +334,7 @@ struct shape shape_of(const struct shape_side *side, const struct plan_output *o
         const struct plan_input *input = &plan->inputs[i];
         uint8_t own = flags[plan->streams[input->stream].op->number];
         uint32_t sum = crc32c(format_sum(&input->format), input->source.data, input->source.size);
+        sum += input->format.tombstone_keys != TOMBSTONE_KEYS_TEXT && !plan->keeps_text_keys;
         add_feeder(&shape, own, sum);
         shape.sources += own != 0 ? sum : 0;
         follow_rows(plan->streams[input->stream].op, &walk);

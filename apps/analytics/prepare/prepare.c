@@ -5,6 +5,7 @@
 #include "apps/analytics/live/handover.h"
 #include "apps/analytics/live/live.h"
 #include "apps/analytics/prepare/internal.h"
+#include "client/admin/admin.h"
 #include "lib/aws/tree.h"
 #include "lib/delivery/spec/heartbeat.h"
 
@@ -123,7 +124,7 @@ enum weir_status fetch_worker_rules(const struct preparation *p, uint32_t *out,
     struct weir_definitions *list = NULL;
     struct arena arena = {0};
     bool exists = p->old->sql.size > 0;
-    *out = SQL_RULES_NEWEST;
+    *out = DEFINITION_REVISION;
     enum weir_status status = weir_define(p->client, &options, p->timeout_ms, &list, error);
     if (status == WEIR_DENIED && exists && p->name) { /* the caller may only see this application */
         options.what = WEIR_DEFINE_GET;
@@ -137,6 +138,16 @@ enum weir_status fetch_worker_rules(const struct preparation *p, uint32_t *out,
     arena_release(&arena);
     weir_definitions_free(list);
     return status == WEIR_DENIED ? WEIR_OK : status;
+}
+
+/* Sets p->may_read_keys. Workers of 1.2 do not run an application that reads keys. */
+static enum weir_status fetch_may_read_keys(struct preparation *p, struct weir_error *error)
+{
+    plan_keep_text_keys(p->plan, false);
+    p->may_read_keys = false;
+    return plan_reads_keys(p->plan) && p->worker_rules >= DEFINITION_REVISION
+               ? admin_has_version_8(p->client, p->timeout_ms, &p->may_read_keys, error)
+               : WEIR_OK;
 }
 
 /* What the worker would wait for. A rejection is better, since the old version then keeps running.
@@ -169,6 +180,21 @@ static void note_totals(const struct preparation *p, const struct plan_diff *dif
     }
 }
 
+/* An ordinary update leaves the keys of tombstones as they are read, so it needs no consent for them.
+ * `before` is NULL if there is no old plan. Both plans are set to what their bodies say. */
+static void choose_key_reading(const struct preparation *p, struct plan *before, struct plan *after,
+                               struct definition_body *body)
+{
+    bool may_change = !before || !plan_reads_keys(before) || p->starts_over || p->is_upgrade;
+    plan_keep_text_keys(after, false);
+    body->reads_keys = after->rules >= SQL_RULES_3 && plan_reads_keys(after) &&
+                       (p->old->reads_keys || (p->may_read_keys && may_change));
+    plan_keep_text_keys(after, !body->reads_keys);
+    if (before) {
+        plan_keep_text_keys(before, !p->old->reads_keys);
+    }
+}
+
 /* `after`: the new text under some rules. */
 static enum weir_status replace_old(const struct preparation *p, struct plan *after,
                                     struct definition_body *body, struct forecast *out,
@@ -176,11 +202,13 @@ static enum weir_status replace_old(const struct preparation *p, struct plan *af
 {
     body->revision = after->rules;
     if (p->old->sql.size == 0) {
+        choose_key_reading(p, NULL, after, body);
         return WEIR_OK;
     }
     const struct plan_given given = {
         .is_lenient = true, .is_stored = true, .rules = definition_rules(p->old)};
     struct plan *before = plan_new(p->old->sql, &given, &(struct sql_errors){0});
+    choose_key_reading(p, before, after, body);
     bool has_new_workers = p->worker_rules >= SQL_RULES_3; /* after 1.0 */
     struct plan_diff diff = {.before = definition_diff_side(p->old, before),
                              .after = definition_diff_side(body, after),
@@ -357,6 +385,8 @@ enum weir_status definition_prepare(const struct preparation *p, struct definiti
                                  : count_pairs(p, &pairs, error);
     struct preparation complete = *p;
     status = status == WEIR_OK ? fetch_worker_rules(p, &complete.worker_rules, error) : status;
+    status = status == WEIR_OK ? fetch_may_read_keys(&complete, error) : status;
+    const bool has_keys = plan_reads_keys(plan);
     if (status != WEIR_OK) {
         return status;
     }
@@ -372,6 +402,12 @@ enum weir_status definition_prepare(const struct preparation *p, struct definiti
         sql_error_add(
             &out->warnings, plan->single_field, "write UNNEST(…) AS item, and select item.field",
             "warning: this is the whole ROW: only a new application on workers after 1.0 gets its only field");
+    }
+    if (p->is_upgrade && has_keys && !body->reads_keys && !complete.may_read_keys) {
+        sql_error_add(
+            &out->warnings, plan->keyed_input,
+            "upgrade it again when the upgrade of the cluster and its workers is finished",
+            "warning: as in release 1.2, a tombstone whose key is JSON or binary deletes no row");
     }
     set_consents(p, out, body);
     return status;

@@ -17,8 +17,11 @@ struct preparation {
     bool accepts_loss; /* else the old rules stay if only they keep the state */
     bool rejects_loss; /* the caller stores no update that loses state; workers then wait too */
     bool accepts_repeats;
-    uint32_t version;      /* that the definition will have */
-    int64_t now_ms;        /* the cluster's time */
+    uint32_t version; /* that the definition will have */
+    int64_t now_ms;   /* the cluster's time */
+    bool is_upgrade;  /* the user asks for the newest rules */
+    bool
+        may_read_keys; /* definition_prepare() sets it: the cluster knows definition_body.reads_keys */
     uint32_t worker_rules; /* callers leave it 0: definition_prepare() fetches it */
 };
 

@@ -6,7 +6,8 @@
 
 static uint32_t sum_of(const struct definition_body *body)
 {
-    uint32_t sum = crc32c(body->revision, body->sql.data, body->sql.size);
+    uint32_t sum = crc32c(body->revision + (body->reads_keys ? REVISION_KEYS_STEP : 0),
+                          body->sql.data, body->sql.size);
     for (size_t i = 0; i < body->table_count; i++) {
         sum = crc32c(sum + body->stored[i].checksum, body->tables[i].data, body->tables[i].size);
     }
@@ -36,6 +37,7 @@ enum weir_status text_fetch(struct app_text *text, struct weir_client *client, c
                        wrong.count ? wrong.list[0].text : "the definition cannot be read");
         return error->status = WEIR_INVALID;
     }
+    plan_keep_text_keys(text->plan, !text->body.reads_keys);
     if (!definition_check_streams(&text->body, text->plan, &stream)) {
         (void)snprintf(error->text, sizeof(error->text),
                        "its definition does not declare the stream %.*s", NAME_ARGUMENTS(stream));

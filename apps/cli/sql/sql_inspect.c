@@ -54,6 +54,7 @@ static struct plan *plan_selecting(const char *name, const struct definition_bod
     if (found != NULL && found->deletion != 0 && found->outputs != NULL) {
         plan->select = (size_t)(found - plan->streams); /* a SELECT would hide the deletions */
         plan->output_count = 0;
+        plan_keep_text_keys(plan, !body->reads_keys);
         return plan;
     }
     struct bytes exact = found != NULL ? found->name : bytes_of_string(stream);
@@ -67,6 +68,7 @@ static struct plan *plan_selecting(const char *name, const struct definition_bod
         (void)sql_report(name, code, &errors);
     } else {
         plan->output_count = 0;
+        plan_keep_text_keys(plan, !body->reads_keys);
     }
     return plan;
 }

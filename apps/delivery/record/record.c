@@ -342,14 +342,8 @@ static enum status add_tombstone(const struct arrival *a, struct bytes data)
 {
     AUTO(json_release) struct json json = {.compact = true};
     struct error why;
-    enum status status =
-        a->item->lacks_key
-            ? error_set(&why, STATUS_VALIDATION,
-                        "A tombstone cannot delete a row if its Kafka key is binary or too long. "
-                        "Send the key's columns with \"__deleted\": true instead. Key: %.*s",
-                        (int)utf8_cut(a->partition_key, 80).size,
-                        (const char *)a->partition_key.data)
-            : tombstone_write(a->spec, a->partition_key, &json, &why);
+    const struct record_key key = {a->partition_key, a->item->lacks_key};
+    enum status status = tombstone_write(a->spec, key, &json, &why);
     if (status == STATUS_VALIDATION) {
         return fail(a, data, "DataFormatConversion.MalformedData", why.text);
     }

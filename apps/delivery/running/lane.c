@@ -351,7 +351,7 @@ static bool is_full_when_unpacked(const struct lane *lane)
 /* In a stream that is no Kafka topic, "sha256:..." is a key like any other, such as an image's digest. */
 static bool is_tombstone_without_key(const struct lane *lane, const struct weir_read_record *record)
 {
-    if (!tombstone_key_is_substitute(bytes_of(record->key, record->key_size)) ||
+    if (!record_key_may_be_substitute(bytes_of(record->key, record->key_size)) ||
         !tombstone_applies(&lane->open_plan->spec, bytes_of(record->data, record->data_size))) {
         return false;
     }

@@ -116,7 +116,7 @@ static bool find_deletions(struct planner *planner, const struct statement *tabl
     return true;
 }
 
-/* ksqlDB has the key only in the partition key, and so has a tombstone. */
+/* ksqlDB has the key only in the partition key, and so has a tombstone whose key is plain text. */
 static bool fall_back_on_partition_key(struct planner *planner, const struct node *name,
                                        struct relation *rows)
 {
@@ -256,6 +256,32 @@ bool plan_lacks_key(const struct plan *plan, char *out, size_t size)
         }
     }
     return false;
+}
+
+bool plan_reads_keys(const struct plan *plan)
+{
+    bool has_keys = false;
+    for (size_t i = 0; i < plan->input_count; i++) {
+        has_keys |= plan->inputs[i].format.tombstone_keys != TOMBSTONE_KEYS_TEXT;
+    }
+    return has_keys && !plan->keeps_text_keys;
+}
+
+void plan_keep_text_keys(struct plan *plan, bool keeps)
+{
+    plan->keeps_text_keys = keeps;
+    for (size_t i = 0; i < plan->input_count; i++) {
+        record_reader_keep_text_keys(plan->inputs[i].reader, keeps);
+    }
+}
+
+bool plan_has_missed_keys(const struct plan *plan)
+{
+    bool has_missed = false;
+    for (size_t i = 0; i < plan->input_count; i++) {
+        has_missed |= record_reader_has_missed_keys(plan->inputs[i].reader);
+    }
+    return has_missed;
 }
 
 static bool find_key(struct planner *planner, const struct statement *table, struct relation *rows)

@@ -434,6 +434,31 @@ static void allow_deletions(const struct connector *c, bool is_read)
     }
 }
 
+static void describe_tombstone_keys(const struct connector *c)
+{
+    struct statement *table = c->table;
+    size_t count = table->names.count;
+    struct bytes *names = plan_take(c->planner, count * sizeof(*names));
+    enum tombstone_keys way =
+        c->planner->script->is_ksqldb && count == 1 ? TOMBSTONE_KEYS_BOTH : TOMBSTONE_KEYS_READ;
+    for (size_t i = 0; names && i < count; i++) {
+        const struct definition *d = table->columns;
+        while (d && !is_same_name(c->planner, d->name, table->names.list[i]->name)) {
+            d = d->next;
+        }
+        if (!d || mentions_name(d->computed, bytes_of_string("PARTITION_KEY"))) {
+            return; /* the text is invalid, or it reads the key by itself */
+        }
+        names[i] = d->spelling.size > 0 && d->is_unquoted ? d->spelling : d->name;
+        way = d->computed || d->is_metadata ? TOMBSTONE_KEYS_PLAIN : way;
+    }
+    if (names) {
+        table->format.tombstone_keys = way;
+        table->format.key_names = names;
+        table->format.key_count = count;
+    }
+}
+
 /* ksqlDB's delimited records have no field for the key. */
 static void take_key_from_record(const struct connector *c)
 {
@@ -457,6 +482,9 @@ static void make_source(const struct connector *c, bool has_queries)
     table->has_primary_key = !c->is_file && table->names.count > 0;
     if (table->has_primary_key && !c->is_internal) {
         allow_deletions(c, is_read);
+        if (table->format.has_tombstones && !table->format.is_debezium) {
+            describe_tombstone_keys(c);
+        }
         c->planner->plan->keyed_input = is_read ? table->name_place : c->planner->plan->keyed_input;
     }
     if (table->has_primary_key && (table->format.kind != RECORD_JSON || c->is_internal) &&

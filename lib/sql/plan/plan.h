@@ -93,6 +93,7 @@ struct plan {
     struct place keyed_input;        /* one with a PRIMARY KEY; line 0: there is none */
     struct place corrected;          /* likewise, a term whose result SQL_RULES_3 have changed */
     struct place clock;              /* likewise, a CURRENT_TIMESTAMP that SQL_RULES_5 change */
+    bool keeps_text_keys;            /* see plan_keep_text_keys() */
     bool lacks_correction;           /* newer rules would correct its result, or reject it */
     bool has_star;                   /* a SELECT list has * */
     uint64_t steps;                  /* that planning has taken, also in trials */
@@ -146,6 +147,13 @@ void plan_free(struct plan *plan); /* NULL is fine */
 /* While it runs: whether the records that were read lack a column of a PRIMARY KEY. Only then it writes
  * a warning to `out`. */
 bool plan_lacks_key(const struct plan *plan, char *out, size_t size);
+
+/* Whether it reads the keys of tombstones with lib/record/key.h. A new plan does if it has such an input. */
+bool plan_reads_keys(const struct plan *plan);
+/* Before it runs: whether it takes those keys as mere text instead, as release 1.2 did. */
+void plan_keep_text_keys(struct plan *plan, bool keeps);
+/* While it runs: whether it has therefore not understood the key of some tombstone. */
+bool plan_has_missed_keys(const struct plan *plan);
 
 /* For the planner, at a term whose result was wrong in release 1.0: whether the plan's rules correct it. If
  * so, the plan keeps them. */

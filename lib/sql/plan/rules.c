@@ -1,10 +1,5 @@
 /* Chooses the version of the rules for a text that has none yet, and the corrections that it allows. */
-#include <assert.h>
-
-#include "base/formats.h"
 #include "lib/sql/plan/internal.h"
-
-static_assert((int)SQL_RULES_NEWEST == (int)FORMAT_SQL_RULES, "raise both together");
 
 bool correction_applies(struct planner *planner, enum correction which, struct place place)
 {

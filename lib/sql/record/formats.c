@@ -72,8 +72,10 @@ void raw_record(const struct record_reader *reader, struct bytes record,
             : record_encoding(record, &offset);
     if (encoding) {
         struct record_error error = {.name = "MALFORMED_RECORD"};
-        (void)snprintf(error.text, sizeof(error.text), "the record is %s%s", encoding,
-                       gzip_advice(reader, record));
+        if (!describe_framed_record(record, &error)) {
+            (void)snprintf(error.text, sizeof(error.text), "the record is %s%s", encoding,
+                           gzip_advice(reader, record));
+        }
         sink->error(sink->context, &error);
         return;
     }

@@ -42,6 +42,7 @@ struct record_reader {
     size_t *unfolded; /* columns within the list: NULL when it is empty */
     size_t unfolded_count;
     bool has_list, has_not_null, is_lenient, is_table;
+    bool keeps_text_keys, has_missed_keys;
     bool is_strict;              /* READING_STRICT */
     struct layouts *layouts;     /* of JSON */
     uint64_t objects;            /* read so far */
@@ -58,12 +59,15 @@ void wrapped_record(struct record_reader *reader, struct bytes record,
                     const struct record_sink *sink);
 void plain_record(struct record_reader *reader, struct bytes record,
                   const struct record_sink *sink);
+/* For a record that could not be read: names its schema registry's framing. False: it has none. */
+bool describe_framed_record(struct bytes record, struct record_error *error);
 /* The end of a message about the record's encoding; "" unless it is gzip. */
 const char *gzip_advice(const struct record_reader *reader, struct bytes record);
 
 void raw_record(const struct record_reader *reader, struct bytes record,
                 const struct record_sink *sink);
 void json_record(struct record_reader *reader, struct bytes record, const struct record_sink *sink);
+void tombstone_record(struct record_reader *reader, const struct record_sink *sink);
 void csv_record(struct record_reader *reader, struct bytes record, const struct record_sink *sink);
 
 /* Passes over the value of a member that has no column. False: it is not JSON. */

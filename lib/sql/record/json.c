@@ -32,9 +32,11 @@ static void malformed(struct scan *scan)
     error->name = "MALFORMED_RECORD";
     error->offset = at;
     error->skips_rest = true;
-    (void)snprintf(error->text, sizeof(error->text), "invalid JSON at byte %zu%s%s%s", at + 1,
-                   encoding ? ": the record is " : "", encoding ? encoding : "",
-                   gzip_advice(scan->reader, scan->record));
+    if (scan->has_resumed || !describe_framed_record(scan->record, error)) {
+        (void)snprintf(error->text, sizeof(error->text), "invalid JSON at byte %zu%s%s%s", at + 1,
+                       encoding ? ": the record is " : "", encoding ? encoding : "",
+                       gzip_advice(scan->reader, scan->record));
+    }
 }
 
 /* As json_peek() and json_take(), without a call where there are no blanks. */

@@ -3,6 +3,7 @@
 #include "base/text.h"
 #include "lib/gzip/gzip.h"
 #include "lib/record/change.h"
+#include "lib/record/framing.h"
 #include "lib/record/names.h"
 #include "lib/record/path.h"
 #include "lib/record/scan.h"
@@ -30,6 +31,18 @@ const char *record_encoding(struct bytes text, size_t *out_offset)
     const char *name = encoding_by_beginning(text);
     *out_offset = name ? 0 : utf8_valid(text);
     return name || *out_offset == text.size ? name : "not UTF-8, but perhaps Windows-1252";
+}
+
+bool describe_framed_record(struct bytes record, struct record_error *error)
+{
+    char framing[FRAMING_TEXT_BYTES];
+    if (!framing_describe(record, framing)) {
+        return false;
+    }
+    error->name = "MALFORMED_RECORD";
+    (void)snprintf(error->text, sizeof(error->text), "the record is %s, which SQL cannot decode",
+                   framing);
+    return true;
 }
 
 const char *gzip_advice(const struct record_reader *reader, struct bytes record)
@@ -182,9 +195,8 @@ void plain_record(struct record_reader *reader, struct bytes record, const struc
     record = utf8_unmarked(record);
     if (reader->format.has_tombstones &&
         (record.size == 0 || bytes_equal(record, bytes_of_string("null")))) {
-        record = bytes_of_string("{\"" DELETED_FIELD "\":true}");
-    }
-    if (reader->format.kind == RECORD_CSV) {
+        tombstone_record(reader, sink);
+    } else if (reader->format.kind == RECORD_CSV) {
         csv_record(reader, record, sink);
     } else {
         json_record(reader, record, sink);

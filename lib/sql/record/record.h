@@ -55,6 +55,11 @@ struct record_reader *record_reader_new(struct arena *arena, const struct record
 void record_reader_be_lenient(struct record_reader *reader);
 void record_reader_read_table(struct record_reader *reader);
 
+/* Whether it reads tombstones as release 1.2 did, with TOMBSTONE_KEYS_TEXT whatever its format says. */
+void record_reader_keep_text_keys(struct record_reader *reader, bool keeps);
+/* Whether that has made a difference for some record. */
+bool record_reader_has_missed_keys(const struct record_reader *reader);
+
 /* From now on, the names of JSON members without a column are added to *to, which must outlive the
  * reader. Their counts mean nothing, since only the first record of each layout is sure to add them. */
 struct unmatched;
@@ -74,6 +79,7 @@ struct record_sink {
     void (*row)(void *context); /* it is full: count it, and make room for the next */
     void (*error)(void *context, const struct record_error *error);
     void *context;
+    struct bytes key; /* the record's partition key, by which a tombstone names its row */
 };
 
 /* Text of the rows is borrowed from `record`. */

@@ -324,7 +324,8 @@ void task_put(struct task *task, size_t input, const struct task_record *record)
     task->counts.records++;
     task_observer_tell_read(&task->observer, record, NULL);
     feed->record = *record;
-    struct record_sink sink = {feed->batch, COLUMN_FIRST, &feed->texts, on_row, on_error, feed};
+    struct record_sink sink = {feed->batch, COLUMN_FIRST, &feed->texts, on_row,
+                               on_error,    feed,         record->key};
     if (record->read) {
         record->read(record->read_context, record->data, &sink);
     } else {
@@ -561,8 +562,8 @@ void task_put_table(struct task *task, size_t number, struct bytes record)
     struct filling filling = {task, table->rows, batch_new(&texts, COLUMN_FIRST + table->count),
                               record};
     if (filling.batch) {
-        struct record_sink sink = {filling.batch, COLUMN_FIRST,   &texts,
-                                   on_table_row,  on_table_error, &filling};
+        struct record_sink sink = {filling.batch,  COLUMN_FIRST, &texts, on_table_row,
+                                   on_table_error, &filling,     {0}};
         record_read(table->reader, record, &sink);
     }
     arena_release(&texts);

@@ -249,15 +249,26 @@ struct table_option {
 enum record_kind { RECORD_JSON, RECORD_CSV, RECORD_RAW };
 enum partitioner { PARTITIONER_ROW, PARTITIONER_RANDOM, PARTITIONER_FIXED };
 #define DELETED_FIELD "__deleted"
+/* How the key of a tombstone names its row. */
+enum tombstone_keys {
+    TOMBSTONE_KEYS_TEXT, /* only as the text PARTITION_KEY, which the plan falls back on */
+    TOMBSTONE_KEYS_READ, /* as lib/record/key.h reads it */
+    /* In both ways, because ksqlDB's rows take that text as their key if they lack the field. */
+    TOMBSTONE_KEYS_BOTH,
+    TOMBSTONE_KEYS_PLAIN, /* the key is computed from fields, so all but plain text is an error */
+};
 struct record_format {
     enum record_kind kind;
     struct bytes row_path;                 /* {NULL, 0}: "$" */
     struct bytes delimiter, row_delimiter; /* ditto: "," and a line end */
     bool has_header;                       /* of CSV: the first line has the columns' names */
     bool has_tombstones; /* a record that is empty or null counts as one with DELETED_FIELD true */
-    bool has_gzip;       /* records may be compressed */
-    bool is_debezium;    /* of JSON: records are change events */
-    bool has_options;    /* it was declared by WITH (…), which hints then refer to */
+    enum tombstone_keys tombstone_keys;
+    const struct bytes *key_names; /* of the PRIMARY KEY, unless TOMBSTONE_KEYS_TEXT */
+    size_t key_count;
+    bool has_gzip;    /* records may be compressed */
+    bool is_debezium; /* of JSON: records are change events */
+    bool has_options; /* it was declared by WITH (…), which hints then refer to */
     /* Of an output: */
     bool has_iso_times;
     bool has_raw_bytes; /* in CSV, as under SQL_RULES_1; no reader takes them */

@@ -13,6 +13,7 @@ enum sql_rules {
     SQL_RULES_3,
     SQL_RULES_4, /* one name after UNNEST takes the only field of a ROW */
     SQL_RULES_5, /* CURRENT_TIMESTAMP is the time of arrival behind a watermark too */
+    /* The numbers 6 to 8 are taken: see DEFINITION_REVISION. */
     SQL_RULES_NEWEST = SQL_RULES_5,
     /* What a text gets unless newer rules change its result, so that workers of 1.0 run it. They are
      * reported as old only with plan.lacks_correction. */

@@ -52,20 +52,35 @@ TEST(a_body_that_declares_streams_must_declare_all_of_them)
     plan_free(plan);
 }
 
+TEST(a_body_that_reads_keys_is_too_new_for_workers_of_1_2)
+{
+    const struct definition_body body = {
+        .sql = bytes_of_string("text"), .revision = SQL_RULES_3, .reads_keys = true};
+    struct definition_body read;
+    struct json text = {.compact = true};
+    struct arena arena = {0};
+    definition_write(&body, &text);
+    assert_non_null(memmem(text.out.data, text.out.size, "\"revision\":6", 12));
+    assert_int_equal(definition_read(buf_bytes(&text.out), &arena, &read), STATUS_OK);
+    assert_true(read.reads_keys && definition_rules(&read) == SQL_RULES_3);
+    json_release(&text);
+    arena_release(&arena);
+}
+
 TEST(a_body_names_the_streams_of_its_large_tables)
 {
     struct definition_body body = {.sql = bytes_of_string("text"),
                                    .tables = {bytes_of_string("1,a")},
                                    .stored = {[1] = {"_weir_sql_table_1", 300000, UINT32_MAX}},
                                    .table_count = 2,
-                                   .revision = DEFINITION_REVISION};
+                                   .revision = SQL_RULES_NEWEST};
     struct definition_body read;
     struct json text = {.compact = true};
     struct arena arena = {0};
     definition_write(&body, &text);
     assert_int_equal(definition_read(buf_bytes(&text.out), &arena, &read), STATUS_OK);
     assert_int_equal(read.table_count, 2);
-    assert_int_equal(read.revision, DEFINITION_REVISION);
+    assert_int_equal(read.revision, SQL_RULES_NEWEST);
     assert_true(bytes_equal(read.tables[0], body.tables[0]));
     assert_memory_equal(read.stored, body.stored, sizeof(body.stored));
     json_release(&text);

@@ -249,7 +249,8 @@ static const char *deletion_by(const char *unique_keys, const char *partition_ke
     static struct error error;
     AUTO(json_release) struct json json = {.compact = true};
     (void)snprintf(spec.unique_keys, sizeof(spec.unique_keys), "%s", unique_keys);
-    if (tombstone_write(&spec, bytes_of_string(partition_key), &json, &error) == STATUS_OK) {
+    if (tombstone_write(&spec, (struct record_key){.text = bytes_of_string(partition_key)}, &json,
+                        &error) == STATUS_OK) {
         (void)snprintf(error.text, sizeof(error.text), "%.*s", (int)json.out.size,
                        (const char *)json.out.data);
     }
@@ -264,6 +265,8 @@ TEST(a_tombstone_takes_its_key_from_the_partition_key)
                         "{\"id\":7,\"__deleted\":true}");
     assert_string_equal(deletion_by("a, b", "{\"schema\":{},\"payload\":{\"b\":\"x\",\"a\":1}}"),
                         "{\"a\":1,\"b\":\"x\",\"__deleted\":true}");
+    assert_string_equal(deletion_by("id", "\"a\""), "{\"id\":\"a\",\"__deleted\":true}");
+    assert_non_null(strstr(deletion_by("id", "\2a"), "because its key is binary"));
     assert_non_null(strstr(deletion_by("email", "{\"id\":7}"), "lacks the unique key email"));
     assert_non_null(strstr(deletion_by("a,b", "7"), "a JSON object with all unique keys"));
 }

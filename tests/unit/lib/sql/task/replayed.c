@@ -36,8 +36,9 @@ static void on_rows(void *context, size_t number, const struct batch *rows)
     }
 }
 
-const char *replayed_with(const struct plan_given *given, const char *sql, const char *table,
-                          struct bytes record)
+static const char *replay_records(const struct plan_given *given, const char *sql,
+                                  const char *table, const struct task_record *records,
+                                  size_t count)
 {
     struct sql_errors errors = {0};
     struct plan *plan = plan_new(bytes_of_string(sql), given, &errors);
@@ -52,12 +53,28 @@ const char *replayed_with(const struct plan_given *given, const char *sql, const
     if (table) {
         task_put_table(task, 0, bytes_of_string(table));
     }
-    /* 2026-03-01 10:00:05.250 */
-    task_put(task, 0, &(struct task_record){.time_ms = 1772359205250, .data = record});
+    for (size_t i = 0; i < count; i++) {
+        struct task_record record = records[i];
+        record.time_ms = 1772359205250; /* 2026-03-01 10:00:05.250 */
+        task_put(task, 0, &record);
+    }
     task_finish(task);
     CHECK(!task_failure(task));
     task_free(task);
     plan_free(plan);
     memcpy(rows_text + strlen(rows_text), errors_text, strlen(errors_text) + 1);
     return rows_text + (rows_text[0] == '\n');
+}
+
+const char *replayed_with(const struct plan_given *given, const char *sql, const char *table,
+                          struct bytes record)
+{
+    return replay_records(given, sql, table, &(struct task_record){.data = record}, 1);
+}
+
+const char *replayed_with_tombstone(const char *sql, const char *record, struct bytes key)
+{
+    const struct task_record records[] = {{.key = key, .data = bytes_of_string(record)},
+                                          {.key = key}};
+    return replay_records(NULL, sql, NULL, records, 2);
 }

@@ -12,6 +12,9 @@
 const char *replayed_with(const struct plan_given *given, const char *sql, const char *table,
                           struct bytes record);
 
+/* The same for the record and then an empty one, both with that partition key. */
+const char *replayed_with_tombstone(const char *sql, const char *record, struct bytes key);
+
 static inline const char *replayed(const char *sql, const char *record)
 {
     return replayed_with(NULL, sql, NULL, bytes_of_string(record));

@@ -1,0 +1,14 @@
+/* Recognizes the header that a schema registry's serializers put before a key or a value. Confluent's
+ * is a zero and a schema's ID of four bytes. AWS Glue's is a three, a byte for the compression, and
+ * the UUID of a schema's version. Pure, any thread. */
+#pragma once
+
+#include <stdbool.h>
+
+#include "base/bytes.h"
+
+enum { FRAMING_TEXT_BYTES = 128 };
+
+/* Whether the data begins with such a header. Only then `out` gets words that can follow "it is",
+ * such as "in Confluent's schema registry framing, with schema ID 7". */
+bool framing_describe(struct bytes data, char out[FRAMING_TEXT_BYTES]);
