@@ -79,9 +79,11 @@ def go_back(cluster, name, old, new, loads, may_refuse):
     before = contents(os.path.join(cluster.dir, name, "data"))
     again = subprocess.run([os.path.join(old, "weir-" + name.split("-")[0]), "--config", os.path.join(cluster.dir, name, "config")],
                            capture_output=True, text=True, timeout=patient(30), check=False)
-    expect(again.returncode == 1, f"the older program exits with 1, not {again.returncode}: {again.stderr}")
+    # A controller that can open its directory runs until the first command that it does not know.
+    met_command = name.startswith("controller") and "has a command that this version does not know" in again.stderr
+    expect(again.returncode in ((1, 75) if met_command else (1,)), f"the older program exits with {again.returncode}: {again.stderr}")
     # A broker knows its disk, and works on it until the controllers turn it away. The readers see that its records are whole.
-    expect(name.startswith("broker") or contents(os.path.join(cluster.dir, name, "data")) == before,
+    expect(name.startswith("broker") or met_command or contents(os.path.join(cluster.dir, name, "data")) == before,
            f"{name}: the older program changed what it does not know")
     cluster.local("start", name)
     expect_programs(cluster, new, [name])
