@@ -139,6 +139,27 @@ static enum status read_scalar(struct reading *r, const struct column *column, s
 
 /* ---- members without a column ---- */
 
+/* Whether it is an object with only nulls and empty values, such as {"a": null, "b": {"c": []}}. */
+static bool shows_no_type(struct bytes value)
+{
+    struct json_reader json = scan_of(value, NULL);
+    struct scan_string name;
+    size_t depth = 0;
+    do {
+        if (json_take(&json, '{')) {
+            depth++;
+        } else if (depth == 0 || !scan_value(&json, &value) ||
+                   (value.data[0] != 'n' && !scan_is_empty(value))) {
+            return false;
+        }
+        while (depth > 0 && json_take(&json, '}')) {
+            depth--;
+        }
+        (void)json_take(&json, ',');
+    } while (depth > 0 && scan_name(&json, &name));
+    return depth == 0;
+}
+
 /* Passes over the value at `json`, and remembers it unless it is null. An empty list or object
  * gets no column before it shows its type. */
 static enum status add_stray(struct reading *r, const struct column *parent,
@@ -154,7 +175,9 @@ static enum status add_stray(struct reading *r, const struct column *parent,
     bool is_wanted = (is_top && reader->columns->rest != NULL) || reader->on_stray != NULL ||
                      (reader->unmatched != NULL && (is_top || !reader->keeps_nested));
     if (!is_wanted || value.data[0] == 'n' ||
-        (reader->on_stray == NULL && reader->columns->evolves && scan_is_empty(value))) {
+        (reader->on_stray == NULL && reader->columns->evolves &&
+         (scan_is_empty(value) ||
+          (field == NULL && reader->columns->rest == NULL && shows_no_type(value))))) {
         return STATUS_OK;
     }
     struct stray *stray = arena_take(r->json.arena, sizeof(*stray));

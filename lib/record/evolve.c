@@ -433,6 +433,9 @@ enum status evolution_settle(struct evolution *e)
     }
     struct columns next = {0};
     const struct printer p = {e, &n->text, &n->arena.failed};
+    for (size_t i = 0; i < e->columns->total; i++) {
+        inferred_leave_out_untyped(&n->wishes[i].added);
+    }
     if (e->columns->count > 0) {
         print_fields(p, e->columns->all[0]);
     } else {
@@ -512,6 +515,9 @@ enum status evolution_take_sample(struct evolution *e, const struct evolve_sampl
     enum status status = STATUS_OK;
     if (infer_counts(sample->values).objects == 0) {
         return STATUS_OK;
+    }
+    if (sample->unique_keys != NULL) {
+        infer_leave_out_untyped(sample->values, sample->unique_keys, sample->partition_by);
     }
     if (sample->has_keys) {
         infer_leave_out(sample->values, CHANGE_DELETED);

@@ -77,6 +77,9 @@ struct evolve_sample {
     struct bytes schemas; /* as for evolution_follow() */
     bool has_keys;        /* deletions are applied, so their marker is no column */
     bool has_deletions;   /* else it is one, although a first snapshot has none */
+    /* As in a delivery's definition. With these, a field without a type gets no column yet, unless they
+     * name it. Both are NULL if no column can be added later: then such a field is a string. */
+    const char *unique_keys, *partition_by;
 };
 /* All steps for a new table. It gets no columns from a sample without objects. */
 NODISCARD enum status evolution_take_sample(struct evolution *evolution,

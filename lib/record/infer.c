@@ -133,13 +133,55 @@ void inferred_add_field(struct inferred *values, struct bytes text)
     }
 }
 
+/* NOLINTBEGIN(misc-no-recursion): at most COLUMN_DEPTH_MAX deep */
+
+static bool has_typed_field(const struct inferred *values)
+{
+    const struct inferred *field = values->fields;
+    while (field != NULL && inferred_is_empty(field)) {
+        field = field->next;
+    }
+    return field != NULL;
+}
+
 bool inferred_is_empty(const struct inferred *values)
 {
     const struct inferred *element = values->element;
     return (values->seen & ~(unsigned)(SEEN_ARRAY | SEEN_OBJECT)) == 0 && !values->has_other_text &&
-           values->fields == NULL && !values->is_map &&
+           !has_typed_field(values) && !values->is_map &&
            (element == NULL ||
             (element->seen == 0 && !element->has_null && !element->has_other_text));
+}
+
+static void leave_out_fields(struct inferred *values, const char *keys, const char *partitions)
+{
+    bool has_typed = has_typed_field(values);
+    for (struct inferred **at = &values->fields; *at != NULL;) {
+        struct inferred *field = *at;
+        bool is_needed = names_mention(keys, field->name) || names_mention(partitions, field->name);
+        if (has_typed && !is_needed && inferred_is_empty(field)) {
+            *at = field->next;
+            values->field_count--;
+        } else {
+            leave_out_fields(field, "", is_needed ? partitions : "");
+            at = &field->next;
+        }
+    }
+    if (values->element != NULL) {
+        leave_out_fields(values->element, "", "");
+    }
+}
+
+/* NOLINTEND(misc-no-recursion) */
+
+void inferred_leave_out_untyped(struct inferred *values)
+{
+    leave_out_fields(values, "", "");
+}
+
+void infer_leave_out_untyped(struct infer *infer, const char *keys, const char *partitions)
+{
+    leave_out_fields(&infer->root, keys, partitions);
 }
 
 enum seen inferred_kind(const struct inferred *values)

@@ -57,14 +57,19 @@ void infer_add_member(struct infer *infer, struct inferred *parent, unsigned dep
 bool infer_has_failed(const struct infer *infer);
 /* Forgets the top-level member of this name, in any case. */
 void infer_leave_out(struct infer *infer, const char *name);
+/* Forgets the fields, at any depth, that have only been null or empty, and so have no type yet. A
+ * top-level member stays if one of the two lists mentions it, or if no other member would be left. */
+void infer_leave_out_untyped(struct infer *infer, const char *keys, const char *partitions);
 struct infer_counts infer_counts(const struct infer *infer);
 const struct inferred *infer_root(const struct infer *infer);
 
 /* A field of CSV. */
 void inferred_add_field(struct inferred *values, struct bytes text);
 void inferred_add_number(struct inferred *shape, struct bytes text);
-/* They were only empty lists and objects. */
+/* They were only nulls, empty lists, and objects that have nothing else. */
 bool inferred_is_empty(const struct inferred *values);
+/* Forgets such fields at any depth, except those of a struct that has no others. */
+void inferred_leave_out_untyped(struct inferred *values);
 /* What takes them all: SEEN_NUMBER, or one other kind. For values of several kinds, and those that were always null or empty, it is SEEN_STRING. */
 enum seen inferred_kind(const struct inferred *values);
 

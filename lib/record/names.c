@@ -1,5 +1,8 @@
 #include "lib/record/names.h"
 
+#include <string.h>
+#include <strings.h>
+
 enum { NOT_UTF8 = 0x200000 };
 
 /* Capitals from `first` to `last`, every `step`th character; the small letter is `distance` on. */
@@ -88,4 +91,17 @@ bool names_match_loosely(struct bytes field, struct bytes name)
             return false;
         }
     }
+}
+
+bool names_mention(const char *list, struct bytes name)
+{
+    static const char separators[] = " \t\n,.()`\"";
+    for (const char *at = list; name.size > 0 && strlen(at) >= name.size; at++) {
+        if ((at == list || strchr(separators, at[-1]) != NULL) &&
+            strncasecmp(at, (const char *)name.data, name.size) == 0 &&
+            strchr(separators, at[name.size]) != NULL) {
+            return true;
+        }
+    }
+    return false;
 }

@@ -13,3 +13,6 @@ uint32_t names_hash(struct bytes name);
 
 /* Ignores punctuation, spaces and the case of ASCII: the heading "Customer ID" names customer_id. */
 bool names_match_loosely(struct bytes field, struct bytes name);
+
+/* Whether a list such as "day(ts), `first name`" has this name as a whole word, in any case of ASCII. */
+bool names_mention(const char *list, struct bytes name);

@@ -148,6 +148,15 @@ def test_a_table_gains_columns_and_health_names_a_rejected_change(delivery):
     assert not delivery.findings()
 
 
+@pytest.mark.parametrize("options", [(), ("--columns", "auto")])
+def test_a_field_that_is_null_at_first_gets_the_type_of_its_first_value(delivery, options):
+    delivery.start("directory", [{"id": 1, "discount": None, "tags": [], "user": {"age": None}}], *options)
+    delivery.put()
+    assert delivery.types() == {"id": "long"}
+    assert delivery.put({"id": 2, "discount": 9}) == 0
+    assert delivery.types() == {"id": "long", "discount": "long"} and not delivery.findings()
+
+
 # ---- Iceberg ----
 
 def table_of(delivery, target):

@@ -166,6 +166,7 @@ int run_delivery_schema_list(struct program *program, const char *const *words)
 
 struct sample {
     const char *stream;
+    const char *unique_keys, *partition_by; /* as in struct evolve_sample */
     enum input_format format;
     uint8_t delimiter;
     bool has_keys;       /* deletions are applied, so their marker is no column */
@@ -323,6 +324,8 @@ static enum status infer_from_stream(const struct program *program, struct sampl
     AUTO(evolution_release) struct evolution e = {.columns = &(struct columns){0}};
     const struct evolve_sample taken = {.values = sample->infer,
                                         .schemas = buf_bytes(&sample->schemas),
+                                        .unique_keys = sample->unique_keys,
+                                        .partition_by = sample->partition_by,
                                         .has_keys = sample->has_keys,
                                         .has_deletions = sample->format == INPUT_DEBEZIUM};
     sample->failed |=
@@ -355,6 +358,23 @@ static enum status infer_from_stream(const struct program *program, struct sampl
     return STATUS_OK;
 }
 
+/* Whether a field that the list leaves out is sure to be stored once it has a value. That is not so in
+ * Redshift, or in a user's own PostgreSQL table with unique keys. */
+static bool adds_unlisted_columns(const struct program *program, const struct spec *spec)
+{
+    const struct weir_define_options get = {
+        .what = WEIR_DEFINE_GET, .definition = {.kind = TARGET_KIND, .name = spec->target}};
+    struct weir_definitions *list = NULL;
+    struct target target;
+    bool is_known =
+        weir_define(program->client, &get, program->timeout_ms, &list, NULL) == WEIR_OK &&
+        target_parse(bytes_of(list->definitions->body, list->definitions->body_size), &target,
+                     &(struct error){0}) == STATUS_OK;
+    weir_definitions_free(list);
+    return is_known && (target.type == TARGET_ICEBERG || target_has_objects(target.type) ||
+                        (target_types[target.type]->manages_table && spec->unique_keys[0] == '\0'));
+}
+
 enum status delivery_infer_columns(const struct program *program, struct spec *spec,
                                    struct error *error)
 {
@@ -371,6 +391,10 @@ enum status delivery_infer_columns(const struct program *program, struct spec *s
         return error_set(
             error, STATUS_INVALID,
             "--columns auto needs --stream, and cannot foresee the results of --through, --split TEXT or --unpack cloudwatch-logs");
+    }
+    if (adds_unlisted_columns(program, spec)) {
+        sample.unique_keys = spec->unique_keys;
+        sample.partition_by = spec->partition_by;
     }
     enum status status = infer_from_stream(program, &sample, &text, error);
     if (status != STATUS_OK) {

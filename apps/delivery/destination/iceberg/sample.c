@@ -139,6 +139,8 @@ static enum status take_sample(struct sample *sample, const struct group *group,
     }
     const struct evolve_sample taken = {.values = sample->infer,
                                         .schemas = buf_bytes(&sample->schemas),
+                                        .unique_keys = spec->unique_keys,
+                                        .partition_by = spec->partition_by,
                                         .has_keys = spec->unique_keys[0] != '\0',
                                         .has_deletions = spec->input == INPUT_DEBEZIUM &&
                                                          spec->function[0] == '\0'};

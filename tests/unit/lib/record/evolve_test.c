@@ -97,6 +97,31 @@ TEST(new_members_become_columns_at_any_depth)
 TEST(a_member_waits_for_a_value_that_shows_its_type)
 {
     assert_evolves("id bigint", "{'id':1,'a':null,'b':[],'c':{ }}", "");
+    assert_evolves("id bigint", "{'id':1,'o':{'p':null,'q':{'r':[],'s':{}},'t':null}}", "");
+    assert_evolves("id bigint", "{'o':{'p':null,'q':1},'l':[{'a':null,'b':true}]}",
+                   "id bigint, o struct<q:bigint>, l array<struct<b:boolean>>");
+}
+
+static void assert_sampled(struct evolve_sample sample, const char *records, const char *expected)
+{
+    AUTO(trial_release) struct trial t = {0};
+    AUTO(free_pointer) char *text = with_quotes(records);
+    sample.values = infer_new();
+    assert_int_equal(infer_add(sample.values, bytes_of_string(text)), STATUS_OK);
+    trial_begin(&t, EVOLVE_TABLE, "");
+    assert_int_equal(evolution_take_sample(&t.evolution, &sample), STATUS_OK);
+    infer_free(sample.values);
+    assert_columns(&t, expected);
+}
+
+TEST(a_new_table_waits_for_such_a_value_too)
+{
+    const char *record = "{'id':1,'a':null,'day':null,'d':[],'o':{'p':null,'q':1}}";
+    const struct evolve_sample evolving = {.unique_keys = "id", .partition_by = "bucket(2, Day)"};
+    assert_sampled(evolving, record, "id bigint, day string, o struct<q:bigint>");
+    assert_sampled(evolving, "{'a':null}", "a string");
+    assert_sampled((struct evolve_sample){0}, record,
+                   "id bigint, a string, day string, d array<string>, o struct<p:string,q:bigint>");
 }
 
 TEST(a_value_that_outgrows_its_type_is_kept)
