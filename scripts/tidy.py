@@ -145,15 +145,17 @@ PARTS = {
     "lib/sql": "lib/delivery/name lib/record lib/record/file lib/gzip",
     "apps/topics": "lib/access lib/aws lib/delivery/* lib/function lib/objects lib/topics",
     "apps/analytics": "lib/flow apps/worker lib/sql/* lib/delivery/name lib/delivery/spec lib/analytics lib/aws lib/http lib/process client/reader "
-                      "client/admin client/producer",
+                      "client/admin client/producer lib/record",
     "apps/archivist": "apps/worker lib/objects client/admin client/cluster client/handle lib/archive lib/delivery/spec lib/process proto/*",
     "apps/delivery": "apps/worker lib/access lib/flow apps/topics/server lib/aws lib/topics lib/delivery/* lib/objects lib/http lib/process lib/gzip "
-                     "apps/analytics/snapshots lib/function lib/record client/consumer client/handle client/producer client/queue client/reader",
+                     "apps/analytics/snapshots apps/analytics/stated lib/function lib/record "
+                     "client/consumer client/handle client/producer client/queue client/reader",
     "apps/console": "lib/access apps/analytics/definition apps/cli/common apps/cli/data apps/cli/stream apps/status lib/aws lib/delivery/* lib/http lib/iam "
                     "lib/objects lib/oidc lib/process lib/topics proto/net lib/gzip lib/record",
     "apps/cli": "lib/flow lib/access lib/analytics lib/archive apps/status lib/topics lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec "
                 "apps/analytics/definition apps/analytics/live lib/usage lib/record lib/record/file lib/gzip lib/sql/plan "
-                "apps/analytics/prepare apps/analytics/tables lib/sql/task client/admin client/queue client/reader proto/schema proto/wire lib/kafka_topic",
+                "apps/analytics/prepare apps/analytics/stated apps/analytics/tables lib/sql/task "
+                "client/admin client/queue client/reader proto/schema proto/wire lib/kafka_topic",
 }
 # Folders whose headers are all public; and everywhere the list of what mutants leave out.
 OPEN = ("lib/kafka_topic",

@@ -15,6 +15,7 @@ weir_library(analytics_live SOURCES live/live.c live/shards.c live/outputs.c liv
 weir_library(analytics_snapshots SOURCES snapshots/snapshots.c LINK base weir_client)
 weir_library(analytics_definition SOURCES definition/definition.c definition/status.c LINK base flow weir_headers)
 weir_library(analytics_streams SOURCES definition/streams.c LINK analytics_definition sql_plan)
+weir_library(analytics_stated SOURCES stated/stated.c LINK analytics_definition sql_plan weir_client)
 weir_library(analytics_tables SOURCES tables/stream.c tables/abandoned.c LINK analytics_definition weir_client)
 weir_library(analytics_prepare SOURCES prepare/prepare.c prepare/division.c prepare/forecast.c prepare/retained.c
     LINK analytics_live analytics_streams aws)

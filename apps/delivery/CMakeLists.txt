@@ -37,7 +37,7 @@ weir_library(delivery_transfer SOURCES transfer/send.c transfer/requests.c trans
     transfer/earlier.c transfer/backed_up.c transfer/pass.c transfer/reenter.c transfer/object.c transfer/leftovers.c
     transfer/results.c transfer/give_up.c LINK delivery_function)
 file(GLOB_RECURSE destinations CONFIGURE_DEPENDS destination/*.c)
-weir_library(delivery_destination SOURCES ${destinations} LINK delivery_transfer)
+weir_library(delivery_destination SOURCES ${destinations} LINK delivery_transfer analytics_stated)
 weir_library(delivery_redrive SOURCES redrive/redrive.c redrive/redrives.c redrive/lookup.c redrive/repeats.c redrive/resume.c
     LINK delivery_transfer)
 weir_library(delivery_running SOURCES running/delivery.c running/lane.c running/correct.c LINK delivery_transfer)

@@ -359,6 +359,30 @@ static void add_rejecting(struct judge *judge, const struct phrases *p)
               records > rejected ? records : rejected, p->wording->unit, totals->reason);
 }
 
+static void add_changed_columns(struct judge *judge, struct phrases *p,
+                                const Weir__TableFlaws *flaws)
+{
+    char todo[JUDGE_TEXT_BYTES + FLOW_ID_BYTES];
+    if (flaws->sibling[0] != '\0') {
+        p->about.code = CODE(table_has_sibling);
+        judge_add(
+            judge, &p->about, WARNING,
+            with_acknowledgement(
+                p->flow,
+                "query both columns, or declare a type that takes all values with --columns, which in Iceberg needs a new table",
+                todo),
+            "%s has put values that a column cannot take into another column: %s", p->who,
+            flaws->sibling);
+    }
+    if (flaws->outdated[0] != '\0') {
+        p->about.code = CODE(table_rows_outdated);
+        judge_add(
+            judge, &p->about, WARNING,
+            with_acknowledgement(p->flow, "have Debezium take a new snapshot of the table", todo),
+            "the table of %s differs from its source: %s", p->who, flaws->outdated);
+    }
+}
+
 static void add_flaws(struct judge *judge, struct phrases *p, const Weir__TableFlaws *flaws)
 {
     char since[DATE_ISO_BYTES], advice[2 * JUDGE_TEXT_BYTES],
@@ -503,6 +527,7 @@ void judge_flow(struct judge *judge, const Weir__Flow *flow, const struct weir_a
     }
     if (flow->counts != NULL && flow->counts->flaws != NULL) {
         add_flaws(judge, &p, flow->counts->flaws);
+        add_changed_columns(judge, &p, flow->counts->flaws);
     }
     p.about.code = p.wording->codes[state] != NULL ? p.wording->codes[state] : common_codes[state];
     add_state(judge, &p, state);

@@ -34,6 +34,17 @@ static void on_counted(struct controller *c, struct session_call *call, struct b
     reply_empty(call);
 }
 
+/* A text that was not sent is a constant, which must not be written to. */
+static void drop_notices(Weir__TableFlaws *flaws)
+{
+    if (flaws->sibling[0] != '\0') {
+        flaws->sibling[0] = '\0';
+    }
+    if (flaws->outdated[0] != '\0') {
+        flaws->outdated[0] = '\0';
+    }
+}
+
 void handle_flow_count(struct controller *c, struct session_call *call, Weir__FlowCount *in)
 {
     Weir__CmdFlows command = WEIR__CMD_FLOWS__INIT;
@@ -51,8 +62,12 @@ void handle_flow_count(struct controller *c, struct session_call *call, Weir__Fl
     /* Until all controllers know flaws, the counts go on without them. They stay the request's, which is freed whole. */
     Weir__TableFlaws *flaws[FLOW_INCREMENTS_MAX] = {0};
     bool has_flaws = command_version_is_known(c, COMMAND_VERSION_7);
+    bool has_notices = command_version_is_known(c, COMMAND_VERSION_8);
     for (size_t i = 0; i < in->n_increments; i++) {
         flaws[i] = in->increments[i]->flaws;
+        if (flaws[i] != NULL && !has_notices) {
+            drop_notices(flaws[i]);
+        }
         in->increments[i]->flaws = has_flaws ? flaws[i] : NULL;
     }
     AUTO(arena_release) struct arena arena = {0};

@@ -10,7 +10,7 @@ struct flow_flaws {
     uint64_t dropped_values, rejected_changes, since_unix_ms;
     bool has_keys;
     char dropped_fields[FLOW_REASON_BYTES], remedy[FLOW_REASON_BYTES],
-        rejected_change[FLOW_REASON_BYTES];
+        rejected_change[FLOW_REASON_BYTES], sibling[FLOW_REASON_BYTES], outdated[FLOW_REASON_BYTES];
 };
 
 /* The latest fields and the first change stay. `from` may be NULL. */

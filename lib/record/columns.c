@@ -468,6 +468,11 @@ enum status columns_parse_with(const char *text, const struct column_options *op
     return status;
 }
 
+bool columns_are_valid(const char *text)
+{
+    return columns_parse(text, NULL, NULL) == STATUS_OK;
+}
+
 void columns_release(struct columns *columns)
 {
     arena_release(&columns->arena);

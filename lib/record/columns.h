@@ -9,10 +9,10 @@
 #include <stdbool.h>
 
 #include "base/arena.h"
+#include "lib/record/column_text.h"
 
 enum {
     COLUMNS_MAX = 4000, /* including nested ones */
-    COLUMN_DEPTH_MAX = 16,
     COLUMN_NAME_BYTES = 129,
     COLUMN_TYPE_BYTES = 32,
     COLUMN_DECIMAL_DIGITS_MAX = 38,
@@ -117,9 +117,6 @@ const struct column *column_find(const struct column *parent, struct bytes name)
 
 /* "decimal(10,2)"; of a nested type only "array", "map" or "struct". Returns `out`. */
 const char *column_type_text(const struct column *column, char out[COLUMN_TYPE_BYTES]);
-
-/* Appends a name as columns_parse() reads it. With `quote` 0 it is quoted only if it must be. NO_MEMORY. */
-NODISCARD enum status column_write_name(struct bytes name, char quote, struct buf *out);
 
 /* siblings.c */
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/json.h"
+#include "lib/record/notices.h"
 
 /* The event's source.ts_ms, under the name that Debezium gives it in a flattened event. */
 #define DEBEZIUM_SOURCE_TIME "__source_ts_ms"
@@ -45,8 +46,14 @@ struct bytes debezium_flattened(struct bytes record);
 
 /* debezium_types.c */
 
+struct columns;
+
 /* Cuts the first schema off, and appends its columns as columns_parse() reads them, with the types that
- * take the values of debezium_read(). Structs and maps are left to their values. NO_MEMORY. */
-NODISCARD enum status debezium_take_columns(struct bytes *schemas, struct buf *out);
+ * take the values of debezium_read(). Structs and maps are left to their values.
+ *
+ * A database logs no change of its rows when a column is renamed, or added with a default. If the schema
+ * shows either against `table`, which may be NULL, a clause is added to `outdated`. NO_MEMORY. */
+NODISCARD enum status debezium_take_columns(struct bytes *schemas, const struct columns *table,
+                                            struct buf *out, char outdated[NOTICE_BYTES]);
 /* The SQL type of a column that those call a string, such as "uuid". NULL: it is text, or unknown. */
 const char *debezium_sql_type(struct bytes schemas, struct bytes column);

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/clauses.h"
 #include "base/cleanup.h"
 #include "base/json_tree.h"
 #include "base/text.h"
@@ -100,7 +101,62 @@ static struct node take_schema(struct bytes *schemas, struct arena *arena)
     return is_read ? fields : (struct node){0};
 }
 
-enum status debezium_take_columns(struct bytes *schemas, struct buf *out)
+static bool has_field(const struct node *fields, struct bytes name)
+{
+    const struct node *f = fields->first;
+    while (f != NULL && !names_match(member_text(f, "field"), name)) {
+        f = f->next;
+    }
+    return f != NULL;
+}
+
+/* A column of this type that the source no longer has, or NULL. Siblings and the columns that Weir or
+ * Debezium adds have two underscores in their names. */
+static const struct column *former_column(const struct columns *table, const struct node *fields,
+                                          const char *declaration)
+{
+    AUTO(columns_release) struct columns added = {0};
+    bool is_parsed = declaration != NULL && columns_parse(declaration, &added, NULL) == STATUS_OK;
+    for (size_t i = 0; is_parsed && i < table->count; i++) {
+        const struct column *column = &table->column[i];
+        enum column_type type = added.column->type;
+        /* Iceberg stores a smallint as an int. */
+        bool is_alike =
+            column->type == type || (column->type == COLUMN_INT && type == COLUMN_SMALLINT);
+        if (is_alike && column != table->rest && strstr(column->name, "__") == NULL &&
+            !has_field(fields, column->spelling)) {
+            return column;
+        }
+    }
+    return NULL;
+}
+
+/* `field` is one of `fields`, and the table lacks it. */
+static void note_addition(const struct columns *table, const struct node *fields,
+                          const struct node *field, const char *declaration,
+                          char outdated[NOTICE_BYTES])
+{
+    char clause[NOTICE_BYTES + 2 * COLUMN_NAME_BYTES] = "";
+    const struct column *former = former_column(table, fields, declaration);
+    const struct node *fallback = node_get(field, "default"),
+                      *optional = node_get(field, "optional");
+    struct bytes name = member_text(field, "field");
+    if (former != NULL) {
+        (void)snprintf(clause, sizeof(clause),
+                       "column %s may have been renamed to %.*s, which is null in older rows",
+                       (const char *)former->spelling.data, (int)name.size,
+                       (const char *)name.data);
+    } else if ((fallback != NULL && !bytes_equal(fallback->source, bytes_of_string("null"))) ||
+               (optional != NULL && bytes_equal(optional->source, bytes_of_string("false")))) {
+        (void)snprintf(clause, sizeof(clause),
+                       "column %.*s was added with a default, but is null in older rows",
+                       (int)name.size, (const char *)name.data);
+    }
+    clauses_add(outdated, NOTICE_BYTES, clause);
+}
+
+enum status debezium_take_columns(struct bytes *schemas, const struct columns *table,
+                                  struct buf *out, char outdated[NOTICE_BYTES])
 {
     AUTO(arena_release) struct arena arena = {0};
     const struct node fields = take_schema(schemas, &arena);
@@ -115,6 +171,10 @@ enum status debezium_take_columns(struct bytes *schemas, struct buf *out)
             continue;
         }
         struct bytes rest = arena_format(&arena, items != NULL ? " array<%s>" : " %s", type);
+        if (table != NULL && rest.size > 0 && column_find(table->all[0], name) == NULL) {
+            struct bytes declaration = arena_format(&arena, "x%s", (const char *)rest.data);
+            note_addition(table, &fields, f, (const char *)declaration.data, outdated);
+        }
         status = out->size > 0 ? buf_append(out, ", ", 2) : STATUS_OK;
         status = status == STATUS_OK ? column_write_name(name, '\0', out) : status;
         status = status == STATUS_OK ? buf_append(out, rest.data, rest.size) : status;

@@ -4,10 +4,8 @@
 #include <ctype.h>
 #include <stdlib.h>
 
-#include "base/cleanup.h"
+#include "base/clauses.h"
 #include "base/text.h"
-#include "lib/record/change.h"
-#include "lib/record/debezium.h"
 #include "lib/record/names.h"
 #include "lib/record/scalar.h"
 #include "lib/record/scan.h"
@@ -252,6 +250,11 @@ static bool print_sibling(struct printer p, const struct column *field, struct c
     if (name.size == 0 || !admits(p.evolution, field->parent, name, 1, COLUMNS_MAX)) {
         return false;
     }
+    const char *path = (const char *)field->path.data;
+    struct bytes clause =
+        arena_format(&n->arena, "%s%s beside %s", path, column_sibling_suffix(type.type), path);
+    clauses_add(p.evolution->notices.siblings, NOTICE_BYTES,
+                clause.size > 0 ? (const char *)clause.data : "");
     begin_field(p, field->parent, name, field);
     print_scalar(p, type);
     return true;
@@ -462,8 +465,8 @@ enum status evolution_settle(struct evolution *e)
 
 /* ---- stated types ---- */
 
-static enum status apply_stated(struct evolution *e, const struct columns *stated, size_t total_max,
-                                bool keeps_types)
+enum status evolution_apply(struct evolution *e, const struct columns *stated, size_t total_max,
+                            bool keeps_types)
 {
     if (stated->count == 0) {
         return STATUS_OK;
@@ -478,55 +481,6 @@ static enum status apply_stated(struct evolution *e, const struct columns *state
         match_stated(e->notes, e->columns->all[0], stated->all[0]);
     }
     return evolution_settle(e);
-}
-
-/* A text that is empty or no valid list of columns states nothing. */
-static enum status apply_text(struct evolution *e, struct buf *text, size_t total_max,
-                              bool keeps_types)
-{
-    AUTO(columns_release) struct columns stated = {0};
-    if (buf_append(text, "", 1) != STATUS_OK ||
-        columns_parse((const char *)text->data, &stated, NULL) == STATUS_NO_MEMORY) {
-        return STATUS_NO_MEMORY;
-    }
-    return apply_stated(e, &stated, total_max, keeps_types);
-}
-
-enum status evolution_declare(struct evolution *e, const struct columns *declared)
-{
-    return apply_stated(e, declared, COLUMNS_MAX, false);
-}
-
-enum status evolution_follow(struct evolution *e, struct bytes schemas)
-{
-    enum status status = STATUS_OK;
-    while (status == STATUS_OK && schemas.size > 0) {
-        AUTO(buf_release) struct buf text = {0};
-        size_t total_max = e->columns->count == 0 ? COLUMNS_MAX : EVOLVE_COLUMNS_MAX;
-        status = debezium_take_columns(&schemas, &text);
-        status = status == STATUS_OK ? apply_text(e, &text, total_max, false) : status;
-    }
-    return status;
-}
-
-enum status evolution_take_sample(struct evolution *e, const struct evolve_sample *sample)
-{
-    AUTO(buf_release) struct buf text = {0};
-    enum status status = STATUS_OK;
-    if (infer_counts(sample->values).objects == 0) {
-        return STATUS_OK;
-    }
-    if (sample->unique_keys != NULL) {
-        infer_leave_out_untyped(sample->values, sample->unique_keys, sample->partition_by);
-    }
-    if (sample->has_keys) {
-        infer_leave_out(sample->values, CHANGE_DELETED);
-    } else if (sample->has_deletions) {
-        status = infer_add(sample->values, bytes_of_string("{\"" CHANGE_DELETED "\":true}"));
-    }
-    status = status == STATUS_OK ? evolution_follow(e, sample->schemas) : status;
-    status = status == STATUS_OK ? infer_write(sample->values, &text) : status;
-    return status == STATUS_OK ? apply_text(e, &text, COLUMNS_MAX, true) : status;
 }
 
 /* ---- values ---- */

@@ -1,5 +1,6 @@
 /* Chooses the columns of a table, for every kind of destination. A type comes from whoever states it:
- * the user, then the existing table, then the source's schema. Values decide only when nobody does.
+ * the user, then the existing table, then the source's schema or the SQL that writes the stream. Values
+ * decide only when nobody does.
  *
  * So a caller begins with the columns that exist, and takes the steps below in their order. Columns keep
  * their places, and new ones follow them. With `id bigint, price bigint`, the record
@@ -10,6 +11,7 @@
 
 #include "lib/record/cells.h"
 #include "lib/record/infer.h"
+#include "lib/record/notices.h"
 
 #define EVOLVE_CONFLICT " cannot change from " /* in the text of evolution.conflict */
 
@@ -60,21 +62,30 @@ struct evolution {
     unsigned changes; /* steps that have changed them */
     uint8_t facts[COLUMNS_MAX];
     struct error conflict; /* the first stated type that its column cannot get; else STATUS_OK */
+    struct column_notices notices; /* they hold once the changes are applied to a table */
 
     struct columns own;
     struct evolve_notes *notes;
 };
 void evolution_release(struct evolution *evolution);
 
+/* What the next steps are made of: adds the stated columns that are missing, up to `total_max` in all, and
+ * widens the others unless `keeps_types` is set. */
+NODISCARD enum status evolution_apply(struct evolution *evolution, const struct columns *stated,
+                                      size_t total_max, bool keeps_types);
 /* The user's columns, which may be empty. */
 NODISCARD enum status evolution_declare(struct evolution *evolution,
                                         const struct columns *declared);
 /* The schemas that debezium_read() has collected. */
 NODISCARD enum status evolution_follow(struct evolution *evolution, struct bytes schemas);
+/* The columns that the writer of the records declares, as a text for columns_parse() without a zero. Those
+ * that are missing are added, and the others keep their types. */
+NODISCARD enum status evolution_adopt(struct evolution *evolution, struct bytes columns);
 
 struct evolve_sample {
     struct infer *values; /* is changed */
     struct bytes schemas; /* as for evolution_follow() */
+    struct bytes adopted; /* as for evolution_adopt() */
     bool has_keys;        /* deletions are applied, so their marker is no column */
     bool has_deletions;   /* else it is one, although a first snapshot has none */
     /* As in a delivery's definition. With these, a field without a type gets no column yet, unless they

@@ -14,7 +14,7 @@ from harness.base import TREE, wait_for, wait_until
 from harness.clients import unique
 from harness.postgres import Postgres
 
-pytestmark = pytest.mark.cluster(controllers=1, deliveries=2)
+pytestmark = pytest.mark.cluster(controllers=1, deliveries=2, analysts=1)
 PYTHON = pathlib.Path(TREE, "build/venv/bin/python")
 READ_FILES = """import json, sys, pyarrow.orc, pyarrow.parquet
 tables = [(pyarrow.orc if name.endswith(".orc") else pyarrow.parquet).read_table(name) for name in sys.argv[1:]]
@@ -143,6 +143,7 @@ def test_a_table_gains_columns_and_health_names_a_rejected_change(delivery):
     delivery.put()
     assert delivery.put({"id": 2, "price": 10.5, "coupon": "SPRING"}, {"id": "three"}) == 1
     assert delivery.types() == {"id": "long", "price": "long", "price__double": "double", "coupon": "string"}
+    assert delivery.finding("table_has_sibling")["what"].endswith(": price__double beside price")
     assert 'id = "three"' in delivery.finding("table_lacks_changes")["what"]
     delivery.rig.cluster.run("weirctl", "acknowledge", f"delivery/{delivery.name}")
     assert not delivery.findings()
@@ -155,6 +156,57 @@ def test_a_field_that_is_null_at_first_gets_the_type_of_its_first_value(delivery
     assert delivery.types() == {"id": "long"}
     assert delivery.put({"id": 2, "discount": 9}) == 0
     assert delivery.types() == {"id": "long", "discount": "long"} and not delivery.findings()
+
+
+TYPED_SQL = """CREATE TABLE {0}_in (id INT, price DOUBLE, day STRING);
+CREATE TABLE {0} (id INT, revenue DOUBLE, exact DECIMAL(10,2), day STRING, prices ARRAY<DOUBLE>, part ROW<share DOUBLE>{1});
+INSERT INTO {0} SELECT id, price, CAST(price AS DECIMAL(10,2)), day, ARRAY[price], CAST(ROW(price) AS ROW<share DOUBLE>){2} FROM {0}_in;"""
+
+
+@pytest.mark.parametrize("options", [(), ("--columns", "auto")])
+def test_a_table_gets_the_types_of_the_sql_that_writes_its_stream(delivery, tmp_path, options):
+    cluster, name, script = delivery.rig.cluster, delivery.name, tmp_path / "app.sql"
+
+    def sell(id, price):
+        delivery.rig.put(f"{name}_in", [{"id": id, "price": price, "day": "2026-02-01"}])
+        delivery.sent += 1
+
+    for stream in name, f"{name}_in":
+        cluster.create(stream, shards=1)
+    script.write_text(TYPED_SQL.format(name, "", ""))
+    cluster.run("weirctl", "sql", "create", name, str(script), "--from", "trim-horizon")
+    sell(1, 10)
+    wait_for("the first result", 60, lambda: cluster.run("weir", "get", name).stdout)
+    delivery.ctl("create", "--stream", name, "--target", "directory", "--table", f"n.{name}", "--interval", "200ms", *options)
+    delivery.put()
+    sell(2, 10.5)
+    assert delivery.put() == 0
+    types = delivery.types()
+    assert (types.pop("prices")["element"], types.pop("part")["fields"][0]["type"]) == ("double", "double")
+    assert {name: kind.replace(" ", "") for name, kind in types.items()} == {"id": "int", "revenue": "double", "exact": "decimal(10,2)", "day": "string"}
+
+    script.write_text(TYPED_SQL.format(name, ", tax DOUBLE", ", price"))
+    cluster.run("weirctl", "sql", "update", name, str(script))
+    wait_for("the new column", 60, lambda: sell(3, 20) or "tax" in delivery.types())
+    assert delivery.types()["tax"] == "double" and not delivery.findings()
+    cluster.run("weirctl", "sql", "stop", name)
+
+
+@pytest.mark.parametrize("target", ["directory", "db"])
+def test_health_names_a_default_or_a_renaming_that_older_rows_lack(delivery, database, target):
+    id, name, title, note = OLD_FIELDS[0], *({"field": one, "type": "string", "optional": True} for one in ("name", "title", "note"))
+    active = {"field": "active", "type": "boolean", "optional": True, "default": True}
+    delivery.start(target, [event([id, name], "r", id=1, name="a")], "--columns", "auto", *DEBEZIUM)
+    delivery.put()
+    delivery.put(event([id, name, note], "c", id=2, name="b", note="new"))
+    assert not delivery.findings()
+    for fields, words in ([id, name, note, active], "active was added with a default"), ([id, title, note, active], "name may have been renamed to title"):
+        delivery.put(event(fields, "c", id=3, active=True))
+        finding = delivery.finding("table_rows_outdated")
+        assert words in finding["what"]
+        delivery.follow(finding)
+        delivery.put(event(fields, "c", id=4, active=False))
+        assert not delivery.findings()
 
 
 # ---- Iceberg ----
@@ -170,7 +222,7 @@ def test_iceberg_keeps_new_fields_and_wider_values(delivery, catalog, target, op
     assert delivery.put(*LATER) == 0
     for reader in "java", "pyiceberg":
         assert by_id(catalog.rows(table_of(delivery, target), reader)) == STORED
-    assert not delivery.findings()
+    assert "price__string beside price" in delivery.finding("table_has_sibling")["what"] and len(delivery.findings()) == 1
 
 
 def test_a_code_keeps_its_zeros_when_the_source_changes_int_to_text(delivery, catalog):
@@ -299,7 +351,7 @@ def test_files_keep_new_fields_and_wider_values(delivery, kind):
     files = list((delivery.rig.lake / delivery.name).rglob(f"*.{kind}"))
     rows = json.loads(subprocess.check_output([PYTHON, "-c", READ_FILES, *files]))
     assert by_id(rows) == [*STORED, {"id": 5, "weight": 1}, {"id": 6, "weight": 1.5}]
-    assert not delivery.findings()
+    assert "price__double beside price" in delivery.finding("table_has_sibling")["what"] and len(delivery.findings()) == 1
 
 
 @pytest.mark.parametrize("kind", ["parquet", "orc"])
@@ -329,7 +381,7 @@ def test_postgres_creates_a_table_and_widens_it(delivery, database):
         "10||0.30000000000000004|2026-02-01 00:00:00|kept|", "10.5|many|9007199254740993|2026-02-01 10:00:00|mine|SPRING"]
     assert delivery.put({"id": 1, "day": "infinity", "price": 1e-30}, {"id": 2}) == 0
     assert database.ask(f"SELECT day, note, coupon FROM {delivery.name} ORDER BY id").splitlines() == ["infinity|kept|", "|mine|"]
-    assert not delivery.findings()
+    assert "__string beside" in delivery.finding("table_has_sibling")["what"] and len(delivery.findings()) == 1
 
 
 def test_postgres_goes_on_when_a_view_holds_a_type(delivery, database):

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "apps/analytics/stated/stated.h"
 #include "apps/cli/common/args.h"
 #include "apps/cli/delivery/delivery.h"
 #include "base/cleanup.h"
@@ -167,6 +168,7 @@ int run_delivery_schema_list(struct program *program, const char *const *words)
 struct sample {
     const char *stream;
     const char *unique_keys, *partition_by; /* as in struct evolve_sample */
+    struct bytes adopted;                   /* ditto */
     enum input_format format;
     uint8_t delimiter;
     bool has_keys;       /* deletions are applied, so their marker is no column */
@@ -323,6 +325,7 @@ static enum status infer_from_stream(const struct program *program, struct sampl
     sample->counts = counts;
     AUTO(evolution_release) struct evolution e = {.columns = &(struct columns){0}};
     const struct evolve_sample taken = {.values = sample->infer,
+                                        .adopted = sample->adopted,
                                         .schemas = buf_bytes(&sample->schemas),
                                         .unique_keys = sample->unique_keys,
                                         .partition_by = sample->partition_by,
@@ -347,6 +350,9 @@ static enum status infer_from_stream(const struct program *program, struct sampl
                 : "none of the records that were read is a JSON object with fields: check --input-format, or put the file with weir put --rows");
     }
     hint_at_debezium(sample);
+    if (e.notices.outdated[0] != '\0') {
+        (void)fprintf(stderr, "weirctl: at the source, %s\n", e.notices.outdated);
+    }
     if (counts.rejected > 0) {
         (void)fprintf(stderr, "weirctl: records that are not JSON objects were left out: %llu\n",
                       (unsigned long long)counts.rejected);
@@ -396,7 +402,16 @@ enum status delivery_infer_columns(const struct program *program, struct spec *s
         sample.unique_keys = spec->unique_keys;
         sample.partition_by = spec->partition_by;
     }
-    enum status status = infer_from_stream(program, &sample, &text, error);
+    AUTO(buf_release) struct buf adopted = {0};
+    const struct stated_request request = {.client = program->client,
+                                           .timeout_ms = program->timeout_ms,
+                                           .stream = spec->source,
+                                           .unique_keys = spec->unique_keys,
+                                           .partition_by = spec->partition_by};
+    enum status status =
+        spec_keeps_objects(spec) ? stated_by_sql(&request, &adopted, error) : STATUS_OK;
+    sample.adopted = buf_bytes(&adopted);
+    status = status == STATUS_OK ? infer_from_stream(program, &sample, &text, error) : status;
     if (status != STATUS_OK) {
         return status;
     }

@@ -417,7 +417,7 @@ static enum status layout_look(struct sql *sql, const struct target *target, str
 
 /* Shards take turns at changing the table, and look at it again once it is their turn. */
 static enum status follow_rounds(struct sql *sql, const struct target *target, struct layout base,
-                                 const char *literal, struct columns *out, enum remedy *out_remedy,
+                                 const char *literal, struct columns *out, struct receipt *receipt,
                                  struct error *error)
 {
     enum status status = STATUS_OK;
@@ -427,10 +427,10 @@ static enum status follow_rounds(struct sql *sql, const struct target *target, s
         status = status == STATUS_OK ? layout_plan(&l, error) : status;
         if (status == STATUS_OK && l.statements.size == 0 && !l.arena.failed) {
             bool infers = l.parcel->spec->infers_columns;
-            *out_remedy = !infers                               ? REMEDY_NONE
-                          : l.is_own                            ? REMEDY_DECLARE
-                          : fills_named_columns(l.parcel->spec) ? REMEDY_ALTER
-                                                                : REMEDY_ALTER_AND_DECLARE;
+            receipt->remedy = !infers                               ? REMEDY_NONE
+                              : l.is_own                            ? REMEDY_DECLARE
+                              : fills_named_columns(l.parcel->spec) ? REMEDY_ALTER
+                                                                    : REMEDY_ALTER_AND_DECLARE;
             return infers && l.columns.count > 0 ? choose_columns(&l, out, error) : STATUS_OK;
         }
         layout_append(&l, &l.statements, bytes_of("", 1));
@@ -443,6 +443,7 @@ static enum status follow_rounds(struct sql *sql, const struct target *target, s
         status =
             status == STATUS_OK ? sql_run(sql, target, (const char *)text.data, error) : status;
         if (status == STATUS_OK && round > 0 && l.parcel->group != NULL) {
+            column_notices_merge(&receipt->notices, &l.evolution.notices);
             trace(TRACE_INFO, "delivery", "%s: %.2000s", l.parcel->delivery,
                   (const char *)text.data);
         }
@@ -453,7 +454,7 @@ static enum status follow_rounds(struct sql *sql, const struct target *target, s
 }
 
 enum status table_follow(struct sql *sql, const struct target *target, const struct parcel *parcel,
-                         struct columns *out, enum remedy *out_remedy, struct error *error)
+                         struct columns *out, struct receipt *receipt, struct error *error)
 {
     AUTO(buf_release) struct buf table = {0};
     const struct spec *spec = parcel->spec;
@@ -467,7 +468,7 @@ enum status table_follow(struct sql *sql, const struct target *target, const str
     const struct layout base = {.parcel = parcel, .table = (const char *)table.data};
     enum status status = literal == NULL
                              ? STATUS_NO_MEMORY
-                             : follow_rounds(sql, target, base, literal, out, out_remedy, error);
+                             : follow_rounds(sql, target, base, literal, out, receipt, error);
     PQfreemem(literal);
     return status == STATUS_NO_MEMORY     ? error_set(error, status, "out of memory")
            : status == STATUS_UNSUPPORTED ? STATUS_OK

@@ -6,8 +6,8 @@
 #include "apps/delivery/database/connection.h"
 
 /* Within a transaction, before any other lock on the table. *out, which is empty before, stays so if the
- * parcel's columns apply. Without a group it changes no type, so that a trial rewrites no table. INVALID,
- * NO_MEMORY, and the errors of sql_query(). */
+ * parcel's columns apply. Without a group it changes no type, so that a trial rewrites no table. It sets
+ * the receipt's remedy and notices. INVALID, NO_MEMORY, and the errors of sql_query(). */
 NODISCARD enum status table_follow(struct sql *sql, const struct target *target,
                                    const struct parcel *parcel, struct columns *out,
-                                   enum remedy *out_remedy, struct error *error);
+                                   struct receipt *receipt, struct error *error);

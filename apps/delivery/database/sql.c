@@ -125,10 +125,9 @@ static bool is_keyed(const struct load *load)
 
 static enum status load_open(struct load *load, struct error *error)
 {
-    enum remedy remedy = REMEDY_NONE;
-    enum status status =
-        table_follow(load->sql, load->target, load->parcel, &load->of_table,
-                     load->receipt != NULL ? &load->receipt->remedy : &remedy, error);
+    struct receipt unused = {0};
+    enum status status = table_follow(load->sql, load->target, load->parcel, &load->of_table,
+                                      load->receipt != NULL ? load->receipt : &unused, error);
     if (status != STATUS_OK) {
         return status;
     }

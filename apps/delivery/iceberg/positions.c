@@ -112,7 +112,7 @@ static enum status pass_over(struct positions_pass pass)
     return status;
 }
 
-enum status positions_read(struct upsert_run *run, const struct live_partition *partition)
+enum status row_positions_read(struct upsert_run *run, const struct live_partition *partition)
 {
     enum status status = STATUS_OK;
     for (size_t i = 0; i < partition->count[ICEBERG_DELETES] && status == STATUS_OK; i++) {
@@ -164,7 +164,7 @@ static enum status store_positions(struct upsert_run *run, const struct live_par
     return status;
 }
 
-enum status positions_write(struct upsert_run *run, const struct live_partition *partition)
+enum status row_positions_write(struct upsert_run *run, const struct live_partition *partition)
 {
     struct parquet *out = NULL;
     enum status status = merge_delete_files(run, partition);

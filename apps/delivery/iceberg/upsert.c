@@ -50,7 +50,7 @@ static enum status change_partition(struct upsert_run *run, const struct live_pa
     if (status != STATUS_OK || !is_changed) {
         return status;
     }
-    status = positions_read(run, partition);
+    status = row_positions_read(run, partition);
     for (size_t i = 0; i < partition->count[ICEBERG_DATA] && status == STATUS_OK; i++) {
         settle_rows(data[i]);
     }
@@ -58,7 +58,7 @@ static enum status change_partition(struct upsert_run *run, const struct live_pa
     if (status == STATUS_OK && run->in->may_rewrite && !run->has_equality_deletes) {
         status = rewrite_files(run, partition);
     }
-    return status == STATUS_OK ? positions_write(run, partition) : status;
+    return status == STATUS_OK ? row_positions_write(run, partition) : status;
 }
 
 static int compare_partitions(const struct live_file *a, const struct live_file *b)

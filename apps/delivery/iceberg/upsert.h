@@ -119,11 +119,11 @@ bool locate_may_match(const struct upsert_run *run, const struct avro_value *ent
 NODISCARD enum status locate_rows(struct upsert_run *run, struct live_file *file);
 
 /* Sets `deleted` of the data files, and `kept` of the delete files. */
-NODISCARD enum status positions_read(struct upsert_run *run,
-                                     const struct live_partition *partition);
+NODISCARD enum status row_positions_read(struct upsert_run *run,
+                                         const struct live_partition *partition);
 /* Writes what is `fresh`, and what is still needed of the delete files that it removes. */
-NODISCARD enum status positions_write(struct upsert_run *run,
-                                      const struct live_partition *partition);
+NODISCARD enum status row_positions_write(struct upsert_run *run,
+                                          const struct live_partition *partition);
 
 /* Removes some data files, and writes their rows that are not `deleted` into new ones. */
 NODISCARD enum status rewrite_files(struct upsert_run *run, const struct live_partition *partition);

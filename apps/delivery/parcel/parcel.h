@@ -7,6 +7,7 @@
 #include "lib/delivery/name/name.h"
 #include "lib/function/attempt.h"
 #include "lib/record/columns.h"
+#include "lib/record/notices.h"
 #include "lib/record/unmatched.h"
 
 enum { PARCEL_ID_BYTES = 37, PARCEL_DOCUMENT_BYTES = 128 };
@@ -78,6 +79,7 @@ struct receipt {
     enum invocation_result invocation; /* of a function */
     struct unmatched unmatched;        /* members of the rows that have no column */
     enum remedy remedy;
+    struct column_notices notices; /* of the columns that any attempt has added */
 };
 void receipt_release(struct receipt *receipt);
 /* `count` records from `first` on, as far as they are pending, get this state. */

@@ -133,7 +133,7 @@ static enum status convert_group(const struct spec *spec, const struct columns *
  * need no other columns, and are read only once. */
 static enum status convert_evolving(const struct spec *spec, const struct columns *columns,
                                     const struct group *group, struct buf *out, struct buf *failed,
-                                    struct unmatched *unmatched)
+                                    struct unmatched *unmatched, struct column_notices *notices)
 {
     struct bytes keys[SPEC_UNIQUE_KEYS_MAX];
     AUTO(evolution_release)
@@ -148,6 +148,7 @@ static enum status convert_evolving(const struct spec *spec, const struct column
         status = evolving_see_group(&e, group);
     }
     if (status == STATUS_OK && e.changes > changes) {
+        column_notices_merge(notices, &e.notices);
         out->size = size;
         failed->size = failed_size;
         return convert_group(spec, e.columns, group, out, failed, unmatched);
@@ -160,14 +161,15 @@ static enum status convert_evolving(const struct spec *spec, const struct column
 
 enum status convert_counting(const struct spec *spec, const struct columns *columns,
                              const struct group *group, struct buf *out, struct buf *failed,
-                             struct unmatched *unmatched)
+                             struct unmatched *unmatched, struct column_notices *notices)
 {
-    return (columns->evolves ? convert_evolving : convert_group)(spec, columns, group, out, failed,
-                                                                 unmatched);
+    return columns->evolves
+               ? convert_evolving(spec, columns, group, out, failed, unmatched, notices)
+               : convert_group(spec, columns, group, out, failed, unmatched);
 }
 
 enum status convert(const struct spec *spec, const struct columns *columns,
                     const struct group *group, struct buf *out, struct buf *failed)
 {
-    return convert_counting(spec, columns, group, out, failed, NULL);
+    return convert_counting(spec, columns, group, out, failed, NULL, &(struct column_notices){0});
 }

@@ -4,6 +4,7 @@
 #include "apps/delivery/record/bundle.h"
 #include "lib/delivery/spec/spec.h"
 #include "lib/record/cells.h"
+#include "lib/record/notices.h"
 
 const char *convert_extension(const struct spec *spec);
 
@@ -12,10 +13,11 @@ const char *convert_extension(const struct spec *spec);
 NODISCARD enum status convert(const struct spec *spec, const struct columns *columns,
                               const struct group *group, struct buf *out, struct buf *failed);
 
-/* The same, and adds the members without a column to *unmatched. */
+/* The same, and adds the members without a column to *unmatched, and new siblings to *notices. */
 NODISCARD enum status convert_counting(const struct spec *spec, const struct columns *columns,
                                        const struct group *group, struct buf *out,
-                                       struct buf *failed, struct unmatched *unmatched);
+                                       struct buf *failed, struct unmatched *unmatched,
+                                       struct column_notices *notices);
 
 /* Appends the line for a part of a record that row_read() has rejected with `why`. NO_MEMORY. */
 NODISCARD enum status convert_fail(struct bytes one, uint64_t arrival_ms, enum status why,

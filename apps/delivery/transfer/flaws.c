@@ -48,6 +48,17 @@ void transfer_note_dropped(const struct sending *s, const struct group *group,
     (void)pthread_mutex_unlock(&t->lock);
 }
 
+void transfer_note_columns(struct transfer *t, const struct group *group,
+                           const struct column_notices *notices)
+{
+    if (notices->siblings[0] != '\0' || notices->outdated[0] != '\0') {
+        (void)pthread_mutex_lock(&t->lock);
+        column_notices_merge(&t->flaws.notices, notices);
+        note_arrival(t, group);
+        (void)pthread_mutex_unlock(&t->lock);
+    }
+}
+
 /* "id = 7, region = "eu"", as far as the record has them. */
 static void write_key(const struct spec *spec, struct bytes record, char out[KEY_TEXT_BYTES])
 {
@@ -136,5 +147,7 @@ void transfer_write_flaws(struct transfer *t, uint64_t rejected, struct flow_fla
                                .has_keys = t->plan->spec.unique_keys[0] != '\0'};
     flow_reason_copy(out->dropped_fields, names);
     flow_reason_copy(out->rejected_change, t->flaws.change);
+    flow_reason_copy(out->sibling, t->flaws.notices.siblings);
+    flow_reason_copy(out->outdated, t->flaws.notices.outdated);
     write_remedy(t, out->remedy);
 }

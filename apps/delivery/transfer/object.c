@@ -157,7 +157,7 @@ enum status object_make(const char *delivery, const struct plan *plan,
     }
     if (dress.converts) {
         status = convert_counting(spec, &plan->columns, group, &out->packed, &out->failed,
-                                  &out->unmatched);
+                                  &out->unmatched, &out->notices);
         out->body = buf_bytes(&out->packed);
     } else if (dress.format == FORMAT_PLAIN) {
         out->body = buf_bytes(&group->data);

@@ -10,6 +10,7 @@ struct made_object {
     const char *encoding;
     bool is_data;               /* else errors, or the backup */
     struct unmatched unmatched; /* members of its rows that have no column */
+    struct column_notices notices;
 };
 /* What a group becomes; `origin` without its group. May be called again. NO_MEMORY, and others that
  * a name can have. */

@@ -498,6 +498,7 @@ enum sent send_records(const struct sending *s, size_t number)
         if (status == STATUS_OK) {
             count_sent(s, p);
             transfer_count_unmatched(t, &p->receipt.unmatched);
+            transfer_note_columns(t, p->group, &p->receipt.notices);
             transfer_note_dropped(s, p->group, &p->receipt.unmatched, p->receipt.remedy);
             if (t->lane != NULL) {
                 atomic_fetch_add(&t->lane->delivery->rounded, p->receipt.rounded);

@@ -307,6 +307,7 @@ static enum sent send_object(const struct sending *s, const struct group *group,
     enum sent sent = write_object(s, group, role, &made);
     if (sent == SENT && group_is_in(group, WINDOW_DATA)) {
         transfer_count_group(s->transfer, group, buf_bytes(&made.failed));
+        transfer_note_columns(s->transfer, group, &made.notices);
         transfer_note_dropped(s, group, &made.unmatched,
                               s->plan->spec.infers_columns ? REMEDY_DECLARE : REMEDY_NONE);
     }

@@ -90,6 +90,7 @@ struct transfer {
     struct { /* ditto */
         struct unmatched dropped;
         enum remedy remedy;
+        struct column_notices notices;
         char change[FLOW_REASON_BYTES]; /* of a keyed table, that was rejected; "": none */
         uint64_t since_ms;              /* Unix */
     } flaws;
@@ -187,6 +188,8 @@ bool transfer_store_counts(struct transfer *transfer, const struct window_span *
 /* Of a group that is sent. */
 void transfer_note_dropped(const struct sending *s, const struct group *group,
                            const struct unmatched *unmatched, enum remedy remedy);
+void transfer_note_columns(struct transfer *t, const struct group *group,
+                           const struct column_notices *notices);
 /* It has rejected records. `first` is NULL if an earlier worker did that. */
 void transfer_note_rejected(struct transfer *t, const struct group *group,
                             const struct failure *first);

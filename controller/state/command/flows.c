@@ -82,6 +82,9 @@ static void add_increment(struct db *db, const Weir__FlowIncrement *in, const We
         if (in->flaws != NULL && command_has_reached(db, COMMAND_VERSION_7)) {
             flow_flaws_add(&flaws, totals->flaws);
             flow_flaws_add(&flaws, in->flaws);
+            if (!command_has_reached(db, COMMAND_VERSION_8)) { /* as a controller of 1.2 does */
+                flaws.sibling[0] = flaws.outdated[0] = '\0';
+            }
             totals->flaws = flow_flaws_message(&flaws, &message);
         }
         flow_totals_add(totals, in, db_meta(db)->time_ms);

@@ -128,6 +128,8 @@ static const struct since {
     {&weir__cmd_register_broker__descriptor, 2040 /* is_first */, 8},
     {&weir__archive_settings__descriptor, 2040 /* max_behind_ms */, 8},
     {&weir__cmd_queue__escrow__descriptor, 1160 /* clears */, 7},
+    {&weir__table_flaws__descriptor, 2180 /* sibling */, 8},
+    {&weir__table_flaws__descriptor, 2181 /* outdated */, 8},
     {&weir__kafka_topic__descriptor, 2100 /* closed */, 8},
     {&weir__kafka_topic__descriptor, 2101 /* hash_order */, 8},
     {&weir__cmd_shards_sealed__shard__descriptor, 2100 /* ordinal_end */, 8},

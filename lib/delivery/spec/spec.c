@@ -415,3 +415,9 @@ enum status spec_parse_keys(const char *text, struct spec *out, struct error *er
     }
     return STATUS_OK;
 }
+
+bool spec_keeps_objects(const struct spec *spec)
+{
+    return !spec->from_queue && !spec->has_api && spec->source[0] != '\0' &&
+           spec->function[0] == '\0' && (spec->input == INPUT_RAW || spec->input == INPUT_JSON);
+}

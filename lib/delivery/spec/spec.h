@@ -212,3 +212,6 @@ NODISCARD enum status spec_columns(const struct spec *spec, struct columns *out,
 void spec_write(const struct spec *spec, struct json *json);
 /* Parses and checks. INVALID with a sentence; NO_MEMORY. */
 NODISCARD enum status spec_parse(struct bytes body, struct spec *out, struct error *error);
+
+/* Whether its rows are the JSON objects of a stream as they were written, under their own names. */
+bool spec_keeps_objects(const struct spec *spec);

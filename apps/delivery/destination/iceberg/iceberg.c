@@ -161,7 +161,8 @@ static enum status refresh_sample(const struct sending *s, struct progress *p, s
     }
     columns_release(&staged->sampled);
     staged->sampled = (struct columns){0};
-    enum status status = sample_columns(s, p->group, &staged->sampled, error);
+    enum status status =
+        sample_for_table(s, p->group, &staged->sampled, &p->receipt.notices, error);
     staged->sampled_version = s->plan->version;
     staged->sampled_until_ms = status == STATUS_OK ? clock_steady_ms() + SAMPLE_AGE_MS_MAX : 0;
     return status;
@@ -285,13 +286,20 @@ static enum status stage_files(const struct sending *s, struct open_table *table
 static enum status stage_evolving(const struct sending *s, struct open_table *table,
                                   struct progress *p, struct error *error)
 {
+    AUTO(buf_release) struct buf adopted = {0};
+    const struct spec *spec = &s->plan->spec;
+    struct schema_source source = {.kind = SCHEMA_STATED, .notices = &p->receipt.notices};
     enum status status =
-        schema_update(s->plan, &table->catalog, p->group, SCHEMA_STATED, &table->metadata, error);
+        schema_update(s->plan, &table->catalog, p->group, source, &table->metadata, error);
     status = status == STATUS_OK ? stage_files(s, table, p, error) : status;
-    if (status == STATUS_OK &&
-        (staged_of(p)->files.unmatched.count > 0 || staged_of(p)->files.rejected > 0)) {
-        status = schema_update(s->plan, &table->catalog, p->group, SCHEMA_VALUES, &table->metadata,
-                               error);
+    bool has_strays = status == STATUS_OK && staged_of(p)->files.unmatched.count > 0;
+    if (has_strays && schema_evolves(spec, &table->metadata)) {
+        status = sample_declared_types(s->transfer->worker, spec, &adopted, error);
+    }
+    if (status == STATUS_OK && (has_strays || staged_of(p)->files.rejected > 0)) {
+        source.kind = SCHEMA_VALUES;
+        source.adopted = buf_bytes(&adopted);
+        status = schema_update(s->plan, &table->catalog, p->group, source, &table->metadata, error);
         status = status == STATUS_OK ? stage_files(s, table, p, error) : status;
     }
     p->receipt.remedy = schema_remedy(&s->plan->spec, &table->metadata);

@@ -1,5 +1,6 @@
 #include "apps/delivery/destination/iceberg/sample.h"
 
+#include "apps/analytics/stated/stated.h"
 #include "apps/delivery/function/function.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
@@ -15,6 +16,7 @@ struct sample {
     const atomic_bool *stop;
     struct infer *infer;
     struct buf schemas; /* as in struct bundle */
+    struct column_notices notices;
     struct weir_reader_options from;
     uint64_t until_ms; /* steady */
     bool failed;       /* out of memory */
@@ -118,6 +120,17 @@ static void sample_release(struct sample *sample)
     buf_release(&sample->schemas);
 }
 
+enum status sample_declared_types(struct worker *worker, const struct spec *spec, struct buf *out,
+                                  struct error *error)
+{
+    const struct stated_request request = {.client = worker->client,
+                                           .timeout_ms = WORKER_CALL_MS,
+                                           .stream = spec->source,
+                                           .unique_keys = spec->unique_keys,
+                                           .partition_by = spec->partition_by};
+    return spec_keeps_objects(spec) ? stated_by_sql(&request, out, error) : STATUS_OK;
+}
+
 /* `group` may be NULL. */
 static enum status take_sample(struct sample *sample, const struct group *group,
                                struct columns *out, struct error *error)
@@ -137,7 +150,11 @@ static enum status take_sample(struct sample *sample, const struct group *group,
         spec->function[0] == '\0' && !spec->has_expressions) {
         status = sample_stream(sample, error);
     }
+    AUTO(buf_release) struct buf adopted = {0};
+    status =
+        status == STATUS_OK ? sample_declared_types(sample->worker, spec, &adopted, error) : status;
     const struct evolve_sample taken = {.values = sample->infer,
+                                        .adopted = buf_bytes(&adopted),
                                         .schemas = buf_bytes(&sample->schemas),
                                         .unique_keys = spec->unique_keys,
                                         .partition_by = spec->partition_by,
@@ -147,13 +164,15 @@ static enum status take_sample(struct sample *sample, const struct group *group,
     if (sample->failed || evolution_take_sample(&e, &taken) != STATUS_OK) {
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
+    sample->notices = e.notices;
     return status != STATUS_OK || e.changes == 0
                ? status
                : columns_parse((const char *)e.text.data, out, error);
 }
 
-enum status sample_columns(const struct sending *s, const struct group *group, struct columns *out,
-                           struct error *error)
+enum status sample_for_table(const struct sending *s, const struct group *group,
+                             struct columns *out, struct column_notices *notices,
+                             struct error *error)
 {
     bool delivers_all =
         s->plan->spec.from == SPEC_TRIM_HORIZON && s->transfer->parcel.origin.offset == 0;
@@ -164,7 +183,9 @@ enum status sample_columns(const struct sending *s, const struct group *group, s
                             .from = {.from = delivers_all ? WEIR_TRIM_HORIZON : WEIR_AT_TIMESTAMP,
                                      .timestamp_ms = delivers_all ? 0 : group->first_ms},
                             .until_ms = clock_steady_ms() + SAMPLE_MS};
-    return take_sample(&sample, group, out, error);
+    enum status status = take_sample(&sample, group, out, error);
+    column_notices_merge(notices, &sample.notices);
+    return status;
 }
 
 void sample_for_trial(struct worker *worker, const struct plan *plan, struct columns *out)

@@ -77,7 +77,7 @@ static bool has_declared_change(const struct spec *spec)
 /* `group` may be NULL for declared columns. */
 static enum status alteration_plan(struct alteration *a, const struct plan *plan,
                                    const struct iceberg_metadata *table, const struct group *group,
-                                   enum schema_source source, struct error *error)
+                                   struct schema_source source, struct error *error)
 {
     struct evolution *e = &a->evolution;
     e->rules = evolving_rules(&plan->spec, EVOLVE_TABLE, a->keys);
@@ -88,8 +88,11 @@ static enum status alteration_plan(struct alteration *a, const struct plan *plan
     if (status != STATUS_OK) {
         return status;
     }
+    if (evolution_adopt(e, source.adopted) != STATUS_OK) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
     status = has_declared_change(&plan->spec) ? evolution_declare(e, &plan->columns)
-             : source == SCHEMA_STATED        ? evolution_follow(e, group->schemas)
+             : source.kind == SCHEMA_STATED   ? evolution_follow(e, group->schemas)
                                               : evolving_see_group(e, group);
     if (status == STATUS_OK && e->changes > 0) {
         iceberg_schema_next(table, &a->before, e->columns, &a->schema);
@@ -100,13 +103,13 @@ static enum status alteration_plan(struct alteration *a, const struct plan *plan
 }
 
 enum status schema_update(const struct plan *plan, const struct catalog *catalog,
-                          const struct group *group, enum schema_source source,
+                          const struct group *group, struct schema_source source,
                           struct iceberg_metadata *table, struct error *error)
 {
     bool is_due = has_declared_change(&plan->spec)
-                      ? source == SCHEMA_STATED
+                      ? source.kind == SCHEMA_STATED
                       : schema_evolves(&plan->spec, table) &&
-                            (source == SCHEMA_VALUES || group->schemas.size > 0);
+                            (source.kind == SCHEMA_VALUES || group->schemas.size > 0);
     enum status status = is_due ? STATUS_STALE : STATUS_OK;
     struct error why = {0};
     for (int attempt = 0; status == STATUS_STALE && attempt < SCHEMA_ATTEMPTS; attempt++) {
@@ -118,6 +121,10 @@ enum status schema_update(const struct plan *plan, const struct catalog *catalog
         }
         const struct table_change change = {.schema = &a.schema};
         status = catalog_commit(catalog, table, &change, &changed, &why);
+        /* A commit whose answer is lost may have been made, and is not planned again. */
+        if (status != STATUS_STALE) {
+            column_notices_merge(source.notices, &a.evolution.notices);
+        }
         if (status == STATUS_OK) {
             trace(TRACE_INFO, "delivery", "the columns of %s are now %.2000s", catalog->table,
                   (const char *)a.evolution.text.data);
@@ -139,7 +146,8 @@ enum status schema_check(const struct plan *plan, const struct iceberg_metadata 
 {
     AUTO(alteration_release) struct alteration a = {0};
     enum status status = has_declared_change(&plan->spec)
-                             ? alteration_plan(&a, plan, table, NULL, SCHEMA_STATED, error)
+                             ? alteration_plan(&a, plan, table, NULL,
+                                               (struct schema_source){.kind = SCHEMA_STATED}, error)
                              : STATUS_OK;
     return status != STATUS_OK || a.evolution.conflict.status == STATUS_OK
                ? status
