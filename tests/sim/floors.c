@@ -24,7 +24,8 @@ void floors_propose(struct world *w, struct broker *b, uint32_t shard)
 {
     struct replica_shell *r = &b->replica[shard];
     struct replica_slot slot;
-    if (!counts_ordinals(r) || !replica_outline(r->core).open ||
+    /* The shards of a workload are ledgers, which only their own leader writes. */
+    if (w->workload != NULL || !counts_ordinals(r) || !replica_outline(r->core).open ||
         replica_slot(r->core, &slot) != STATUS_OK) {
         return;
     }
