@@ -32,7 +32,7 @@ LAYOUTS_EACH = 10  # closed parts stay for a day, and a queue has 64 at most
 
 def set_parts(cluster, queue, turn):
     command = ["weirctl", "queue", "parts", queue, str((2, 1, 4, 1)[turn % 4])]
-    wait_for(" ".join(command), 60, lambda: attempt(lambda: cluster.run(*command)))
+    wait_for(" ".join(command), 60, lambda: attempt(lambda: cluster.run(*command), "needs a new ledger"))
 
 
 class Queues(FaultCampaign):
