@@ -16,6 +16,13 @@ const struct route_shard *route_shard(const struct route *route, uint64_t shard)
     return &led_here;
 }
 
+const Weir__ClusterSettings *route_settings(const struct route *route)
+{
+    static const Weir__ClusterSettings open = WEIR__CLUSTER_SETTINGS__INIT;
+    (void)route;
+    return &open;
+}
+
 static bool is_cut_off(void *context)
 {
     (void)context;
