@@ -16,6 +16,8 @@ static inline void clauses_add(char *list, size_t size, const char *clause)
         struct bytes cut = utf8_cut(bytes_of_string(clause), size - 1);
         (void)snprintf(list, size, "%.*s", (int)cut.size, clause);
     } else if (strstr(list, clause) == NULL && used + strlen(clause) + sizeof("; ") <= size) {
-        (void)snprintf(list + used, size - used, "; %s", clause);
+        list[used] = ';';
+        list[used + 1] = ' ';
+        memcpy(list + used + 2, clause, strlen(clause) + 1);
     }
 }
