@@ -514,6 +514,7 @@ class KafkaTopics(Stream):
 
     def resume(self, cluster):
         lines = self.produce(cluster, 5)
+        del self.lines[-len(lines):]  # the next case begins from the stored directory again
         expect(self.consume(cluster) == lines, "the group goes on at its offset")
 
 
