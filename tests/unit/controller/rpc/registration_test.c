@@ -39,8 +39,16 @@ TEST_IN(rig_setup, rig_teardown, a_registration_is_applied_before_its_response)
     struct rig *rig = *state;
     for (uint32_t id = 1; id <= RIG_BROKERS; id++) {
         rig_broker_connect(rig, id, 10);
+        uint64_t before = db_meta(rig->controller->db)->version;
         assert_int_equal(rig_broker_register(rig, id), STATUS_OK);
         assert_non_null(watch_broker(rig->controller->watch, id));
+        /* The command may be applied while an early response is on its way. The response itself
+         * tells what was applied when it was sent. */
+        Weir__RegisterBrokerReply *reply =
+            weir__register_broker_reply__unpack(NULL, rig->reply.size, rig->reply.body);
+        assert_non_null(reply);
+        assert_true(reply->version > before);
+        weir__register_broker_reply__free_unpacked(reply, NULL);
     }
 }
 
