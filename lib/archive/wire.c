@@ -11,11 +11,11 @@
 #define START_FIELDS(X) X(offset) X(bytes) X(pieces) X(until_ms) X(ordinal)
 #define RANGE_FIELDS(X) X(kind) X(begin) X(end)
 #define MARK_FIELDS(X)  X(time_ms) X(lease)
-#define ROW_FIELDS(X)                                                                  \
-    X(shard)                                                                           \
-    X(changed)                                                                         \
-    X(state) X(lease) X(since_ms) X(chain_ms) X(first_line) X(resumed_end) X(empty_ms) \
-        X(scrub_offset)
+#define ROW_FIELDS(X) \
+    X(shard)          \
+    X(changed)        \
+    X(state)          \
+    X(lease) X(since_ms) X(chain_ms) X(first_line) X(resumed_end) X(empty_ms) X(scrub_offset)
 #define CHANGE_FIELDS(X) \
     X(kind)              \
     X(shard) X(line) X(lease) X(time_ms) X(scrub_offset) X(is_empty) X(is_floor) X(generation)
