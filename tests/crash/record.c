@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
@@ -439,11 +440,12 @@ int fallocate(int fd, int mode, off_t offset, off_t len)
     if (mode == 0) {
         return resize_recorded(fd, offset + len);
     }
-    uint8_t *zeros = calloc(1, (size_t)len);
-    CHECK(zeros != NULL);
+    /* Not from the heap, whose failures heap_fail() injects for the code under test. */
+    uint8_t *zeros = mmap(NULL, (size_t)len, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    CHECK(zeros != MAP_FAILED);
     struct iovec all = one(zeros, (size_t)len);
     ssize_t put = write_recorded(fd, &all, 1, offset);
-    free(zeros);
+    CHECK(munmap(zeros, (size_t)len) == 0);
     return put < 0 ? -1 : 0;
 }
 
