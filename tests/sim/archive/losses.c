@@ -82,6 +82,9 @@ static void empty_joined(void)
 static void note_copies(const struct object *object)
 {
     const struct buf *body = &object->body;
+    if (body->size == 0) { /* a cut */
+        return;
+    }
     uint64_t weak = store_weak_byte(object);
     struct batch_header h;
     for (size_t at = is_a(object, "/packs/") ? archive_directory_bytes(get_u32(body->data)) : 0;
