@@ -101,7 +101,8 @@ struct weir_lease {
     uint64_t delivery_bytes; /* keys and data */
     struct mark job_end;     /* behind its records */
     struct weir_delivery delivery;
-    struct weir_read_record *gathered; /* its records, if they are of several batches */
+    struct weir_read_record *gathered;          /* its records, if they are of several batches */
+    const struct weir_record_details **details; /* of each of them, if the consumer wants those */
     struct weir_lease_start start;
     struct net_mail processed;
 
@@ -128,6 +129,7 @@ struct consumer_opening {
 };
 
 struct weir_consumer {
+    bool wants_details;
     struct weir_client *client;
     struct weir_processor processor;
     char application[APPLICATION_NAME_MAX + 1], worker[WORKER_NAME_MAX + 1];

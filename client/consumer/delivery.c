@@ -22,6 +22,14 @@ bool lease_fill_delivery(struct weir_lease *lease, const struct core_effect *eff
             return false;
         }
     }
+    if (lease->consumer->wants_details) {
+        lease->details = calloc(effect->count, sizeof(const struct weir_record_details *));
+        if (lease->details == NULL) {
+            free(lease->gathered);
+            lease->gathered = NULL;
+            return false;
+        }
+    }
     size_t copied = 0;
     uint64_t bytes_ahead = 0;
     lease->delivery_bytes = 0;
@@ -31,8 +39,12 @@ bool lease_fill_delivery(struct weir_lease *lease, const struct core_effect *eff
         const struct weir_read_record *part = fetched->core.records + fetched->core.taken - given;
         if (lease->gathered != NULL) {
             memcpy(lease->gathered + copied, part, given * sizeof(*part));
-            copied += given;
         }
+        for (uint32_t i = 0; lease->details != NULL && i < given; i++) {
+            lease->details[copied + i] =
+                weir_records_details(fetched->records, fetched->core.taken - given + i);
+        }
+        copied += given;
         fetched->given = bytes_of_records(part, given);
         lease->delivery_bytes += fetched->given;
         bytes_ahead += fetched->left - fetched->given;
@@ -56,8 +68,15 @@ bool lease_fill_delivery(struct weir_lease *lease, const struct core_effect *eff
     return true;
 }
 
+const struct weir_record_details *weir_lease_details(const struct weir_lease *lease, size_t index)
+{
+    return lease->details != NULL && index < lease->delivery.count ? lease->details[index] : NULL;
+}
+
 void lease_end_delivery(struct weir_lease *lease)
 {
+    free((void *)lease->details);
+    lease->details = NULL;
     free(lease->gathered);
     lease->gathered = NULL;
     LIST_FOR_EACH (node, &lease->core.batches) {

@@ -156,9 +156,9 @@ void lease_open(struct weir_lease *lease)
     struct weir_reader_options options;
     lease->created_s = row->created_s;
     options_of(lease, sequence, &options);
-    enum status status =
-        reader_open(consumer->client, lease->stream, lease->number, &options, OPEN_READER_MS,
-                    lease_needs_tip(lease) ? on_tip : on_opened, lease, &lease->reader, NULL);
+    enum status status = reader_open(
+        consumer->client, lease->stream, lease->number, &options, consumer->wants_details,
+        OPEN_READER_MS, lease_needs_tip(lease) ? on_tip : on_opened, lease, &lease->reader, NULL);
     if (status != STATUS_OK) {
         consumer_trouble(consumer, lease, status, status_text(status));
         core_open_failed(&consumer->core, &lease->core, clock_steady_ms());

@@ -183,15 +183,16 @@ NODISCARD static enum status make(struct weir_client *client,
 
 NODISCARD static enum status open_async(struct weir_client *client,
                                         const struct weir_consumer_options *options,
-                                        const struct weir_processor *processor, uint32_t timeout_ms,
-                                        weir_consumer_opened_fn *opened, void *context,
-                                        struct error *error)
+                                        const struct weir_processor *processor, bool wants_details,
+                                        uint32_t timeout_ms, weir_consumer_opened_fn *opened,
+                                        void *context, struct error *error)
 {
     struct weir_consumer *consumer = NULL; /* gcc cannot see that it is set */
     enum status status = make(client, options, processor, &consumer, error);
     if (status != STATUS_OK) {
         return status;
     }
+    consumer->wants_details = wants_details;
     consumer->opening.opened = opened;
     consumer->opening.context = context;
     consumer->opening.timeout_ms = handle_timeout(timeout_ms);
@@ -211,7 +212,21 @@ enum weir_status weir_consumer_open_async(struct weir_client *client,
     }
     struct error error;
     return public_status(
-        open_async(client, options, processor, timeout_ms, opened, context, &error));
+        open_async(client, options, processor, false, timeout_ms, opened, context, &error));
+}
+
+enum weir_status weir_consumer_open_detailed_async(struct weir_client *client,
+                                                   const struct weir_consumer_options *options,
+                                                   const struct weir_processor *processor,
+                                                   uint32_t timeout_ms,
+                                                   weir_consumer_opened_fn *opened, void *context)
+{
+    if (handle_is_inherited(client)) {
+        return WEIR_INVALID;
+    }
+    struct error error;
+    return public_status(
+        open_async(client, options, processor, true, timeout_ms, opened, context, &error));
 }
 
 static void opened_for_waiter(struct weir_consumer *consumer, const struct weir_error *error,
@@ -220,10 +235,11 @@ static void opened_for_waiter(struct weir_consumer *consumer, const struct weir_
     waiter_wake(context, consumer, error);
 }
 
-enum weir_status weir_consumer_open(struct weir_client *client,
-                                    const struct weir_consumer_options *options,
-                                    const struct weir_processor *processor, uint32_t timeout_ms,
-                                    struct weir_consumer **out, struct weir_error *error)
+static enum weir_status open_consumer_and_wait(struct weir_client *client,
+                                               const struct weir_consumer_options *options,
+                                               const struct weir_processor *processor,
+                                               bool wants_details, uint32_t timeout_ms,
+                                               struct weir_consumer **out, struct weir_error *error)
 {
     enum weir_status status = handle_check_blocking(client, error);
     if (status != WEIR_OK) {
@@ -232,14 +248,31 @@ enum weir_status weir_consumer_open(struct weir_client *client,
     struct waiter waiter;
     struct error bad = {0};
     waiter_init(&waiter);
-    enum status begun =
-        open_async(client, options, processor, timeout_ms, opened_for_waiter, &waiter, &bad);
+    enum status begun = open_async(client, options, processor, wants_details, timeout_ms,
+                                   opened_for_waiter, &waiter, &bad);
     void *result = NULL;
     status = waiter_wait_begun(&waiter, begun, &bad, &result, error);
     if (status == WEIR_OK) {
         *out = result;
     }
     return status;
+}
+
+enum weir_status weir_consumer_open(struct weir_client *client,
+                                    const struct weir_consumer_options *options,
+                                    const struct weir_processor *processor, uint32_t timeout_ms,
+                                    struct weir_consumer **out, struct weir_error *error)
+{
+    return open_consumer_and_wait(client, options, processor, false, timeout_ms, out, error);
+}
+
+enum weir_status weir_consumer_open_detailed(struct weir_client *client,
+                                             const struct weir_consumer_options *options,
+                                             const struct weir_processor *processor,
+                                             uint32_t timeout_ms, struct weir_consumer **out,
+                                             struct weir_error *error)
+{
+    return open_consumer_and_wait(client, options, processor, true, timeout_ms, out, error);
 }
 
 /* ---- the end ---- */

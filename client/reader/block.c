@@ -46,15 +46,16 @@ enum status records_block_new(struct session *session, const struct session_repl
     struct bytes batches = reply->attachment;
     struct records_block *block = malloc(sizeof(*block));
     if (block != NULL) {
-        *block = (struct records_block){.size = batches.size,
-                                        .commit = body->commit,
-                                        .behind_ms = body->behind_ms,
-                                        .behind_bytes = body->behind_bytes,
-                                        .behind_gaps = body->behind_gaps,
-                                        .lacks_gaps =
-                                            !body->has_all_gaps &&
-                                            body->next_offset + body->behind_gaps < body->commit,
-                                        .ended = body->ended};
+        *block = (struct records_block){
+            .size = batches.size,
+            .commit = body->commit,
+            .behind_ms = body->behind_ms,
+            .behind_bytes = body->behind_bytes,
+            .behind_gaps = body->behind_gaps,
+            .lacks_gaps =
+                !body->has_all_gaps && body->next_offset + body->behind_gaps < body->commit,
+            .ended = body->ended,
+            .details = {body->has_details, body->is_topic, body->partition}};
     }
     weir__read_reply__free_unpacked(body, NULL);
     struct reply_memory *memory = block != NULL ? malloc(sizeof(*memory)) : NULL;
@@ -105,7 +106,9 @@ NODISCARD static enum status split(struct records_block *block, size_t rest_size
 
 enum status records_block_decode(struct records_block *block, const struct decode_source *source)
 {
-    enum status status = decode_batches(block->batches, source, &block->decoded);
+    struct decode_source of_reply = *source;
+    of_reply.details = block->details;
+    enum status status = decode_batches(block->batches, &of_reply, &block->decoded);
     if (status == STATUS_OK && block->decoded.rest_size > 0) {
         status = split(block, block->decoded.rest_size);
     }

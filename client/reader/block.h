@@ -18,6 +18,7 @@ struct records_block {
     uint64_t commit, behind_ms, behind_bytes, behind_gaps;
     bool lacks_gaps;
     bool ended;
+    struct reply_details details;
 
     bool is_unreachable;
     uint64_t misrouted; /* records_misrouted() */

@@ -5,11 +5,13 @@
 #include "base/check.h"
 
 #include "proto/wire/batch.h"
+#include "proto/wire/details.h"
 #include "proto/wire/kpl.h"
 
 void decoded_release(struct decoded *decoded)
 {
     free(decoded->records);
+    free(decoded->details);
     free(decoded->plain);
     *decoded = (struct decoded){0};
 }
@@ -21,8 +23,14 @@ static bool is_wanted(const struct batch_header *h, const struct decode_source *
 
 static bool exceeds(const struct decode_source *source, size_t plain, size_t records)
 {
-    return source->decoded_max != 0 &&
-           plain + records * sizeof(struct weir_read_record) > source->decoded_max;
+    const size_t each = sizeof(struct weir_read_record) +
+                        (source->details.are_sent ? sizeof(struct weir_record_details) : 0);
+    return source->decoded_max != 0 && plain + records * each > source->decoded_max;
+}
+
+static bool is_compressed(const struct batch_header *h)
+{
+    return h->codec == CODEC_ZSTD || h->codec == CODEC_LZ4;
 }
 
 /* What all batches will take. *bytes is cut behind the last one that may come. */
@@ -39,7 +47,8 @@ NODISCARD static enum status check_batch(const struct batch_header *h, struct by
     if ((h->flags & ~(unsigned)BATCH_CONTROL) != 0) {
         return STATUS_UNSUPPORTED;
     }
-    if (h->codec != CODEC_NONE && h->codec != CODEC_ZSTD && h->codec != CODEC_LZ4) {
+    if (h->codec != CODEC_NONE && !is_compressed(h) &&
+        !(h->codec == BATCH_CODEC_DETAILED && source->details.are_sent)) {
         return STATUS_UNSUPPORTED;
     }
     return codec_plain_bytes(h, payload) > 0 ? STATUS_OK : STATUS_CORRUPT;
@@ -66,7 +75,7 @@ NODISCARD static enum status look_over(struct bytes *bytes, const struct decode_
             return status;
         }
         if (is_wanted(&h, source)) {
-            size_t plain = h.codec == CODEC_NONE ? 0 : codec_plain_bytes(&h, payload);
+            size_t plain = is_compressed(&h) ? codec_plain_bytes(&h, payload) : 0;
             if (survey.records > 0 &&
                 exceeds(source, survey.plain + plain, survey.records + h.count)) {
                 break;
@@ -102,6 +111,13 @@ NODISCARD static enum status grow(struct decoded *out)
         return STATUS_NO_MEMORY;
     }
     out->records = records;
+    if (out->details != NULL) {
+        struct weir_record_details *details = realloc(out->details, capacity * sizeof(*details));
+        if (details == NULL) {
+            return STATUS_NO_MEMORY;
+        }
+        out->details = details;
+    }
     out->capacity = capacity;
     return STATUS_OK;
 }
@@ -154,18 +170,84 @@ NODISCARD static enum status take_record(const struct weir_read_record *row,
     return status;
 }
 
+/* Where the details of a batch's next record are. */
+struct details_cursor {
+    struct bytes rest;
+    uint64_t ordinal;
+};
+
+/* How many offsets of a topic a record takes that no Kafka producer wrote. */
+NODISCARD static enum status count_ordinals(struct bytes data, struct hash_range range,
+                                            uint64_t *ordinal)
+{
+    struct kpl_view view;
+    struct kpl_record user;
+    enum status status = kpl_open(data, &view);
+    if (status != STATUS_OK) {
+        *ordinal += 1;
+        return status == STATUS_INVALID ? STATUS_OK : status;
+    }
+    while (kpl_next(&view, &user)) {
+        *ordinal += kpl_in_range(&user, range);
+    }
+    kpl_release(&view);
+    return STATUS_OK;
+}
+
+/* Gives details to the rows from `first` on, which came from `record`. */
+NODISCARD static enum status add_details(const struct batch_header *h, const struct record *record,
+                                         const struct decode_source *source,
+                                         struct details_cursor *cursor, size_t first,
+                                         struct decoded *out)
+{
+    const bool is_of_kafka = h->codec == BATCH_CODEC_DETAILED;
+    struct record_details sent = {.created_ms = (int64_t)h->append_ms};
+    if (is_of_kafka && !details_next(&cursor->rest, record, h->append_ms, &sent)) {
+        return STATUS_CORRUPT;
+    }
+    for (size_t i = first; i < out->count; i++) {
+        const struct weir_read_record *row = &out->records[i];
+        const struct bytes key = is_of_kafka && !row->aggregated ? sent.key
+                                 : row->key_size > 0             ? bytes_of(row->key, row->key_size)
+                                                                 : (struct bytes){0};
+        struct weir_record_details *details = &out->details[i];
+        *details = (struct weir_record_details){.key = key.data,
+                                                .key_size = key.size,
+                                                .created_ms = sent.created_ms,
+                                                .offset = -1,
+                                                .partition = -1,
+                                                .header_count = sent.header_count,
+                                                .headers = sent.headers.data,
+                                                .headers_size = sent.headers.size,
+                                                .is_tombstone = sent.is_tombstone};
+        if (h->has_ordinals) {
+            details->partition = (int32_t)source->details.partition;
+            details->offset = (int64_t)(cursor->ordinal + (is_of_kafka ? 0 : i - first));
+        } else if (!source->details.is_topic) {
+            details->partition = (int32_t)row->position.shard;
+            details->offset = (int64_t)row->position.offset;
+        }
+    }
+    if (h->has_ordinals && !is_of_kafka && (out->count == first || !source->deaggregate)) {
+        return count_ordinals(record->data, source->range, &cursor->ordinal);
+    }
+    cursor->ordinal += is_of_kafka ? 1 : out->count - first;
+    return STATUS_OK;
+}
+
 NODISCARD static enum status take_records(const struct batch_header *h, struct bytes payload,
                                           const struct decode_source *source, struct decoded *out)
 {
+    struct details_cursor cursor = {.ordinal = batch_ordinal_begin(h)};
+    if (h->codec == BATCH_CODEC_DETAILED && !details_split(payload, &payload, &cursor.rest)) {
+        return STATUS_CORRUPT;
+    }
     for (uint32_t i = 0; i < h->count; i++) {
         struct record record;
         if (record_next(&payload, &record) != STATUS_OK) {
             return STATUS_CORRUPT;
         }
         uint64_t offset = h->base_offset + i;
-        if (offset < source->offset) {
-            continue;
-        }
         const struct weir_read_record row = {
             .key = record.key.data,
             .key_size = record_has_key(&record) ? record.key.size : 0,
@@ -177,7 +259,11 @@ NODISCARD static enum status take_records(const struct batch_header *h, struct b
                          .offset = offset,
                          .arrival_ms = h->append_ms},
         };
-        enum status status = take_record(&row, source, out);
+        const size_t first = out->count;
+        enum status status = offset < source->offset ? STATUS_OK : take_record(&row, source, out);
+        if (status == STATUS_OK && out->details != NULL) {
+            status = add_details(h, &record, source, &cursor, first, out);
+        }
         if (status != STATUS_OK) {
             return status;
         }
@@ -185,22 +271,19 @@ NODISCARD static enum status take_records(const struct batch_header *h, struct b
     return payload.size == 0 ? STATUS_OK : STATUS_CORRUPT;
 }
 
-/* The payload's records: where they are, or decompressed into out->plain, which has room. */
+/* Decompresses the payload's records into out->plain, which has room. */
 NODISCARD static enum status open_payload(const struct batch_header *h, struct bytes payload,
                                           const struct decode_source *source, struct decoded *out,
                                           struct bytes *out_records)
 {
     struct bytes records;
     enum status status = codec_open(source->coder, h, payload, &records);
-    if (status == STATUS_OK && h->codec != CODEC_NONE) {
+    if (status == STATUS_OK) {
         CHECK(out->plain != NULL);
         uint8_t *at = out->plain + out->plain_size;
         memcpy(at, records.data, records.size);
         out->plain_size += records.size;
-        records = bytes_of(at, records.size);
-    }
-    if (status == STATUS_OK) {
-        *out_records = records;
+        *out_records = bytes_of(at, records.size);
     }
     return status;
 }
@@ -218,8 +301,10 @@ enum status decode_batches(struct bytes all, const struct decode_source *source,
     decoded.records = survey.records > 0 ? malloc(survey.records * sizeof(*decoded.records)) : NULL;
     decoded.capacity = survey.records;
     decoded.plain = survey.plain > 0 ? malloc(survey.plain) : NULL;
+    const bool has_details = survey.records > 0 && source->details.are_sent;
+    decoded.details = has_details ? malloc(survey.records * sizeof(*decoded.details)) : NULL;
     if ((survey.records > 0 && decoded.records == NULL) ||
-        (survey.plain > 0 && decoded.plain == NULL)) {
+        (has_details && decoded.details == NULL) || (survey.plain > 0 && decoded.plain == NULL)) {
         status = STATUS_NO_MEMORY;
     }
     while (status == STATUS_OK && bytes.size > 0 &&
@@ -229,7 +314,8 @@ enum status decode_batches(struct bytes all, const struct decode_source *source,
         CHECK(status == STATUS_OK); /* look_over() has seen it */
         struct bytes payload = bytes_of(bytes.data + BATCH_HEADER_BYTES, h.payload_bytes);
         if (is_wanted(&h, source)) {
-            status = open_payload(&h, payload, source, &decoded, &payload);
+            status = is_compressed(&h) ? open_payload(&h, payload, source, &decoded, &payload)
+                                       : STATUS_OK;
             if (status == STATUS_OK) {
                 status = take_records(&h, payload, source, &decoded);
             }

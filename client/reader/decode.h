@@ -5,12 +5,18 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include <weir/reader.h>
+#include <weir/details.h>
 
 #include "base/bytes.h"
 #include "base/hash_key.h"
 #include "base/status.h"
 #include "proto/codec/codec.h"
+
+/* As in ReadReply. */
+struct reply_details {
+    bool are_sent, is_topic;
+    uint32_t partition;
+};
 
 /* Which shard they must be of, and from where on records are wanted. */
 struct decode_source {
@@ -21,12 +27,14 @@ struct decode_source {
     size_t decoded_max;      /* limits decoded_bytes(), by whole batches; 0: no limit */
     bool deaggregate;        /* KPL's aggregated records are taken apart ... */
     struct hash_range range; /* ... and what does not belong into this range is left out */
+    struct reply_details details;
 };
 
 /* A zeroed struct is empty. `records` point into the bytes that were decoded and into `plain`. Both
  * are the receiver's: decoded_release(). */
 struct decoded {
     struct weir_read_record *records;
+    struct weir_record_details *details; /* of each record, if the broker has sent them; or NULL */
     size_t count, capacity;
     uint8_t *plain; /* what was compressed */
     size_t plain_size;
@@ -53,7 +61,9 @@ NODISCARD enum status decode_batches(struct bytes all, const struct decode_sourc
 /* Its memory, without the bytes that were decoded. */
 static inline size_t decoded_bytes(const struct decoded *decoded)
 {
-    return decoded->plain_size + decoded->count * sizeof(*decoded->records);
+    return decoded->plain_size +
+           decoded->count * (sizeof(*decoded->records) +
+                             (decoded->details != NULL ? sizeof(*decoded->details) : 0));
 }
 
 void decoded_release(struct decoded *decoded);

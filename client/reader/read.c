@@ -195,6 +195,7 @@ static void ask_read(struct weir_reader *reader)
             read.max_bytes, max_u64(reader->fitting_bytes, 2 * (uint64_t)BACKLOG_READ_BYTES));
     }
     read.uncounted = reader->uncounted;
+    read.details = reader->wants_details;
     reader->is_long_poll = reader->caught_up && reader->polling && reader->failing_ms == 0;
     read.wait_ms = reader->is_long_poll ? LONG_POLL_MS : reader->confirm_after_ms;
     if (reader->is_long_poll || !ask_fetcher(reader, &read)) {

@@ -102,7 +102,7 @@ struct weir_reader {
     uint64_t fitting_bytes; /* a read of this size would fill that; 0: not known */
     bool uncounted;         /* weir_reader_options.uncounted */
     bool is_leased; /* if the shard expires, the controllers end the lease and report the gap */
-    bool confirm_tip, deaggregate;
+    bool confirm_tip, deaggregate, wants_details;
     uint64_t out_of_range, out_of_range_logged; /* user records that were left out */
     uint64_t misrouted;                         /* of those, for the next records_misrouted() */
     uint32_t confirm_after_ms;
@@ -199,8 +199,8 @@ void reader_push_stop(struct weir_reader *reader);
 /* reader.c */
 /* weir_reader_open_async(). On the loop's thread, *out is valid until `opened` returns from a failure. */
 NODISCARD enum status reader_open(struct weir_client *client, const char *stream, uint32_t shard,
-                                  const struct weir_reader_options *options, uint32_t timeout_ms,
-                                  weir_reader_opened_fn *opened, void *context,
+                                  const struct weir_reader_options *options, bool wants_details,
+                                  uint32_t timeout_ms, weir_reader_opened_fn *opened, void *context,
                                   struct weir_reader **out, struct error *error);
 /* `opened` comes soon, from the loop. */
 void reader_cancel_opening(struct weir_reader *reader);

@@ -98,8 +98,10 @@ NODISCARD enum status kafka_payload_copy(const struct batch_header *h, struct by
 /* Borrowed from the payload or the coder. A null key or value has no `data`. */
 struct kafka_record {
     struct bytes key, value;
-    int64_t time_ms;     /* as Kafka's readers see it */
-    size_t header_bytes; /* of its headers' keys and values */
+    int64_t time_ms;      /* as Kafka's readers see it */
+    size_t header_bytes;  /* of its headers' keys and values */
+    struct bytes headers; /* for headers_next() of proto/wire/details.h */
+    uint32_t header_count;
 };
 
 /* The records of one batch. They are valid until the coder's next use. */

@@ -52,6 +52,8 @@ INLINE bool take_record(struct kafka_records *records, struct kafka_record *out)
     out->value = take_nullable(&reader);
     int64_t headers = take_int(&reader);
     out->header_bytes = 0;
+    out->headers = reader.rest;
+    out->header_count = (uint32_t)headers;
     for (; headers > 0 && !reader.failed; headers--) {
         const struct bytes name = take_nullable(&reader);
         out->header_bytes += name.size + take_nullable(&reader).size;

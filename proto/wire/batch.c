@@ -119,8 +119,9 @@ static bool floor_is_legal(const struct batch_header *h)
 static bool fields_are_legal(const struct batch_header *h)
 {
     bool is_control = (h->flags & BATCH_CONTROL) != 0;
-    uint32_t payload_max =
-        (uint32_t)BATCH_PAYLOAD_MAX + ((h->flags & BATCH_ENCRYPTED) != 0 ? BATCH_SEAL_BYTES : 0);
+    uint32_t payload_max = (uint32_t)BATCH_PAYLOAD_MAX +
+                           ((h->flags & BATCH_ENCRYPTED) != 0 ? BATCH_SEAL_BYTES : 0) +
+                           (h->codec == BATCH_CODEC_DETAILED ? BATCH_DETAILED_EXTRA : 0);
     if ((h->flags & ~(unsigned)(BATCH_CONTROL | BATCH_ENCRYPTED)) != 0 ||
         h->control_type > BATCH_FLOOR || is_control != (h->control_type != BATCH_CONTROL_NONE)) {
         return false;

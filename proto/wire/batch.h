@@ -79,6 +79,9 @@ enum {
     BATCH_ORDINALS_MAX = (1 << 24) - 1, /* more than fit into a payload */
     BATCH_CODEC_KAFKA = 3,              /* Kafka's clients bound a batch only by its bytes */
     BATCH_KAFKA_RECORDS_MAX = 1 << 21,
+    BATCH_CODEC_DETAILED = 4, /* only in replies: proto/wire/details.h */
+    /* By so much its payload may exceed the limit: Kafka's largest record gains a partition key. */
+    BATCH_DETAILED_EXTRA = 2 * PARTITION_KEY_BYTES_MAX,
 };
 
 enum batch_flags {

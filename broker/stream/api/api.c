@@ -64,6 +64,7 @@ void api_free(struct api *api)
     kafka_coder_release(&api->kafka_coder);
     batch_builder_release(&api->converting);
     buf_release(&api->converted);
+    buf_release(&api->converting_details);
     free(api);
 }
 

@@ -3,10 +3,15 @@
  * A FLOOR, which libweir does not know, becomes a roll batch.
  * A batch loses its ordinals. One that Kafka's producer wrote becomes uncompressed batches with its
  * records from the reader's offset on. Their checksums are new, so `prev_crc` no longer forms a chain;
- * only replicas and archivists follow that, and they get the stored bytes. */
+ * only replicas and archivists follow that, and they get the stored bytes.
+ *
+ * A reader that wants details gets them behind the records of Kafka's batches. For that reader, the
+ * topic's batches keep their ordinals, which become Kafka's offsets. */
 #include "base/crc32c.h"
 #include "base/minmax.h"
 #include "broker/stream/api/reply.h"
+#include "proto/route/kafka.h"
+#include "proto/wire/details.h"
 
 enum { AT_PAYLOAD_BYTES = 12, AT_FORMAT = 46 }; /* in a batch's header */
 enum { PART_BYTES_MIN = 1024 * 1024 };
@@ -17,6 +22,8 @@ struct conversion {
     uint64_t next_offset, last_ms; /* after what api->converted has */
     uint64_t records_left;
     bool is_full;
+    bool has_link; /* details are wanted, and the shard is in a partition */
+    struct kafka_link link;
 };
 
 /* Every read of every stream asks this, so it decodes no header. */
@@ -34,18 +41,29 @@ static bool has_ordinals(const struct read_result *result)
     return false;
 }
 
+/* Completes the batch whose payload has been written behind the room for its header. */
+static void finish_batch(struct conversion *c, struct batch_header h)
+{
+    struct buf *out = &c->api->converted;
+    if (c->has_link && h.has_ordinals && h.epoch >= c->link.first_epoch) {
+        h.ordinal_end = kafka_link_offset(&c->link, batch_ordinal_begin(&h)) + h.ordinals;
+    } else {
+        batch_drop_ordinals(&h);
+    }
+    batch_header_encode(&h, out->data + out->size);
+    out->size += batch_bytes(&h);
+    c->next_offset = batch_end(&h);
+    c->last_ms = h.append_ms;
+}
+
 NODISCARD static enum status append(struct conversion *c, struct batch_header h,
                                     struct bytes payload)
 {
     struct buf *out = &c->api->converted;
     enum status status = buf_reserve(out, BATCH_HEADER_BYTES + payload.size);
     if (status == STATUS_OK) {
-        batch_drop_ordinals(&h);
-        batch_header_encode(&h, out->data + out->size);
         memcpy(out->data + out->size + BATCH_HEADER_BYTES, payload.data, payload.size);
-        out->size += BATCH_HEADER_BYTES + payload.size;
-        c->next_offset = batch_end(&h);
-        c->last_ms = h.append_ms;
+        finish_batch(c, h);
     }
     return status;
 }
@@ -54,36 +72,55 @@ NODISCARD static enum status append(struct conversion *c, struct batch_header h,
 NODISCARD static enum status flush(struct conversion *c, const struct batch_header *stored)
 {
     struct batch_builder *builder = &c->api->converting;
+    struct buf *out = &c->api->converted, *details = &c->api->converting_details;
     if (builder->count == 0) {
         return STATUS_OK;
     }
-    const struct bytes payload =
-        bytes_of(builder->buf.data + BATCH_HEADER_BYTES, builder->buf.size - BATCH_HEADER_BYTES);
-    const struct batch_header h = {.payload_crc = crc32c(0, payload.data, payload.size),
-                                   .payload_bytes = (uint32_t)payload.size,
-                                   .shard = stored->shard,
-                                   .epoch = stored->epoch,
-                                   .count = builder->count,
-                                   .base_offset = c->next_offset,
-                                   .append_ms = stored->append_ms,
-                                   .key_id = stored->key_id,
-                                   .generation = stored->generation};
+    const size_t records_size = builder->buf.size - BATCH_HEADER_BYTES;
+    const size_t records_at = details->size > 0 ? sizeof(uint32_t) : 0;
+    const size_t size = records_at + records_size + details->size;
+    enum status status = buf_reserve(out, BATCH_HEADER_BYTES + size);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    uint8_t *payload = out->data + out->size + BATCH_HEADER_BYTES;
+    memcpy(payload + records_at, builder->buf.data + BATCH_HEADER_BYTES, records_size);
+    if (details->size > 0) {
+        put_u32(payload, (uint32_t)records_size);
+        memcpy(payload + records_at + records_size, details->data, details->size);
+    }
+    const uint64_t end = c->next_offset - stored->base_offset + builder->count;
+    finish_batch(c, (struct batch_header){.payload_crc = crc32c(0, payload, size),
+                                          .payload_bytes = (uint32_t)size,
+                                          .shard = stored->shard,
+                                          .epoch = stored->epoch,
+                                          .count = builder->count,
+                                          .base_offset = c->next_offset,
+                                          .codec = details->size > 0 ? BATCH_CODEC_DETAILED : 0,
+                                          .append_ms = stored->append_ms,
+                                          .key_id = stored->key_id,
+                                          .generation = stored->generation,
+                                          .has_ordinals = stored->ordinals > 0,
+                                          .ordinals = builder->count,
+                                          .ordinal_end = batch_ordinal_begin(stored) + end});
     batch_builder_reset(builder);
-    return append(c, h, payload);
+    details->size = 0;
+    return STATUS_OK;
 }
 
 /* Each read of a part decompresses the whole batch. So libweir, which takes a first batch of any size,
  * gets all of it that a frame can carry, and a queue, which may ask for 8 KiB, gets a large part.
  * A gateway, which counts records, would pay for what it cannot send on. */
-static bool has_room(const struct conversion *c, const struct record *record)
+static bool has_room(const struct conversion *c, size_t more)
 {
     const struct api *api = c->api;
     const size_t asked = c->wish->max_plain_bytes;
     const size_t most = asked == 0                  ? BATCH_PAYLOAD_MAX
                         : c->wish->max_records == 0 ? max_u64(asked, PART_BYTES_MIN)
                                                     : asked;
-    const size_t size = api->converted.size + api->converting.buf.size;
-    return size == 0 || (c->records_left > 0 && size + batch_record_bytes(record) <= most);
+    const size_t size =
+        api->converted.size + api->converting.buf.size + api->converting_details.size;
+    return size == 0 || (c->records_left > 0 && size + more <= most);
 }
 
 NODISCARD static enum status append_kafka(struct conversion *c, const struct batch_header *h,
@@ -102,11 +139,22 @@ NODISCARD static enum status append_kafka(struct conversion *c, const struct bat
             continue;
         }
         const struct record record = kafka_record_convert(&stored, &text);
-        if (!has_room(c, &record)) {
+        const size_t detail_bytes =
+            c->wish->wants_details ? DETAILS_OVERHEAD_MAX + stored.key.size + stored.headers.size
+                                   : 0;
+        if (!has_room(c, batch_record_bytes(&record) + detail_bytes)) {
             c->is_full = true;
             break;
         }
         status = batch_builder_add(builder, &record);
+        if (status == STATUS_OK && c->wish->wants_details) {
+            const struct record_details details = {.key = stored.key,
+                                                   .headers = stored.headers,
+                                                   .header_count = stored.header_count,
+                                                   .created_ms = stored.time_ms,
+                                                   .is_tombstone = stored.value.data == NULL};
+            status = details_append(&details, &record, h->append_ms, &c->api->converting_details);
+        }
         c->records_left -= c->records_left > 0;
         if (status == STATUS_OK && builder->count == BATCH_RECORDS_MAX) {
             status = flush(c, h);
@@ -151,17 +199,33 @@ NODISCARD static enum status convert_batch(struct conversion *c, const struct ba
     return h->control_type == BATCH_FLOOR ? append_roll(c, h) : append(c, *h, payload);
 }
 
+/* False: the metadata here are older than the split that made the shard. */
+static bool find_link(struct conversion *c, uint64_t shard, struct read_result *result)
+{
+    const struct route *route = c->api->options.route;
+    const struct route_stream *stream = route_stream(route, (uint32_t)(shard >> 32));
+    const struct route_shard *row = route_shard(route, shard);
+    result->has_details = true;
+    result->is_topic = route_topic(stream) != NULL;
+    c->has_link = result->is_topic && route_link_of(stream, shard, &c->link);
+    result->partition = c->has_link ? c->link.partition : 0;
+    return !result->is_topic || c->has_link || (row != NULL && !row->waiting);
+}
+
 enum status api_convert(struct api *api, struct shard *shard, const struct wish *wish,
                         struct read_result *result)
 {
-    if (wish->is_stored || !has_ordinals(result)) {
-        return STATUS_OK;
-    }
     struct conversion c = {.api = api,
                            .wish = wish,
                            .records_left = wish->max_records != 0 ? wish->max_records : UINT64_MAX};
+    if (wish->wants_details && !find_link(&c, shard->id, result)) {
+        return STATUS_BUSY;
+    }
+    if (wish->is_stored || !has_ordinals(result)) {
+        return STATUS_OK;
+    }
     uint64_t stored_bytes = 0;
-    api->converted.size = 0;
+    api->converted.size = api->converting_details.size = 0;
     batch_builder_reset(&api->converting);
     for (uint32_t i = 0; i < result->piece_count; i++) {
         for (struct bytes rest = result->pieces[i]; rest.size > 0;) {

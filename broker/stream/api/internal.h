@@ -101,6 +101,7 @@ struct api {
     struct coder coder;        /* of compressed ones, to judge their records */
     struct kafka_coder kafka_coder;
     struct batch_builder converting; /* convert.c: one batch, ... */
+    struct buf converting_details;   /* ... its records' details, ... */
     struct buf converted;            /* ... and all of a reply */
 
     /* Of one reply from the tail. */

@@ -86,6 +86,7 @@ struct wish api_wish_of(const struct session_call *call, const struct shard *sha
                         .max_records = request->max_records,
                         .tip = request->tip,
                         .uncounted = request->uncounted,
+                        .wants_details = request->details,
                         .is_fetch = call->method == RPC_ARCHIVE_FETCH,
                         .is_native =
                             request->limit == WEIR__READ__LIMIT__NONE && request->consumer == 0,
@@ -184,6 +185,9 @@ void api_reply_read(const struct api *api, struct session_call *call, const stru
     Weir__ReadReply message = WEIR__READ_REPLY__INIT;
     message.next_offset = result->next_offset;
     message.commit = shard->commit;
+    message.has_details = result->has_details;
+    message.is_topic = result->is_topic;
+    message.partition = result->partition;
     message.log_start = call->method == RPC_ARCHIVE_FETCH ? shard->log_start : shard_first(shard);
     if (result->next_offset < shard->commit) {
         /* Against the newest record, not the clock: it must not grow while nothing is written. */

@@ -13,6 +13,7 @@ struct wish {
     bool is_native; /* not for GetRecords or SubscribeToShard */
     bool is_fetch;  /* ARCHIVE_FETCH */
     bool is_stored; /* for Kafka's readers: batches are decrypted, but not converted */
+    bool wants_details;
     /* The leadership was confirmed when the read began. Waiting for the disk or for a turn does not
      * undo that: the reply still has all that was committed then. */
     bool is_confirmed;
@@ -27,9 +28,11 @@ struct read_result {
     const struct log_read *read;   /* that brought it; NULL: not from segments */
     bool is_confirmed;             /* as in struct wish */
     struct {
-        uint64_t end, bytes; /* the archive has so many bytes from next_offset to its end */
-        uint64_t gaps;       /* offsets without records from next_offset to the log start */
-    } archived;              /* zero unless it came from there */
+        uint64_t end, bytes;    /* the archive has so many bytes from next_offset to its end */
+        uint64_t gaps;          /* offsets without records from next_offset to the log start */
+    } archived;                 /* zero unless it came from there */
+    bool has_details, is_topic; /* as in ReadReply */
+    uint32_t partition;
 };
 
 /* A broker's `max_bytes` counts decompressed bytes: only as many stored ones are read as that should
@@ -56,7 +59,8 @@ void api_reply_batches(struct api *api, struct session_call *call, struct shard 
                        const struct wish *wish, const struct read_result *result);
 
 /* convert.c: replaces decrypted batches of format 2 by what the reader knows, in api->converted. The
- * result may then end earlier, also within a stored batch. CORRUPT, NO_MEMORY. */
+ * result may then end earlier, also within a stored batch. CORRUPT, NO_MEMORY. BUSY: details are wanted,
+ * and this broker does not know the shard's partition yet. */
 NODISCARD enum status api_convert(struct api *api, struct shard *shard, const struct wish *wish,
                                   struct read_result *result);
 

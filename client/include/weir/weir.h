@@ -12,6 +12,7 @@
 #include <weir/control.h>
 #include <weir/controllers.h>
 #include <weir/definitions.h>
+#include <weir/details.h>
 #include <weir/events.h>
 #include <weir/identity.h>
 #include <weir/keyring.h>
