@@ -86,9 +86,9 @@ static void feed_row(struct controller *c, const struct db_shard *shard)
     struct election_row row = election_row_of(shard);
     if (shard->lineage.state ==
         DB_SHARD_WAITING) { /* a Kafka partition keeps its leader in a split */
-        const Weir__StreamAttributes *stream =
+        const Weir__StreamAttributes *attributes =
             watch_attributes(c->watch, (uint32_t)(shard->id >> 32));
-        row.keeps_preferred = stream != NULL && stream->kafka != NULL;
+        row.keeps_preferred = attributes != NULL && attributes->kafka != NULL;
     }
     elections_feed(c,
                    &(struct election_input){.type = ELECTION_ROW, .shard = shard->id, .row = &row});
