@@ -45,6 +45,7 @@ LAYERS = {
     "lib/kafka_batch": "lib/gzip proto/wire",
     "lib/record": "lib/gzip",
     "lib/record/file": "lib/gzip lib/record",
+    "lib/serde": "lib/gzip lib/record",
     "lib/topics": "lib/aws proto/schema",
     "lib/delivery/name": "lib/record",
     "lib/delivery/spec": "lib/delivery/name lib/record lib/record/file",

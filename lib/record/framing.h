@@ -6,8 +6,22 @@
 #include <stdbool.h>
 
 #include "base/bytes.h"
+#include "base/hex.h"
 
 enum { FRAMING_TEXT_BYTES = 128 };
+
+enum framing_kind { FRAMING_CONFLUENT, FRAMING_GLUE };
+
+struct framing {
+    enum framing_kind kind;
+    uint32_t schema_id;             /* Confluent's; otherwise 0 */
+    uint8_t version_id[UUID_BYTES]; /* Glue's; otherwise zeros */
+    bool is_compressed;             /* with zlib */
+    struct bytes payload;           /* what follows the header; borrowed */
+};
+
+/* Whether the data begins with such a header. Only then *out is set. */
+bool framing_read(struct bytes data, struct framing *out);
 
 /* Whether the data begins with such a header. Only then `out` gets words that can follow "it is",
  * such as "in Confluent's schema registry framing, with schema ID 7". */
