@@ -64,7 +64,7 @@ static inline bool archive_restore_is_of_today(const Weir__ArchiveSettings *arch
 static inline bool archive_may_be_drill(const Weir__ArchiveSettings *archive, uint64_t now_ms)
 {
     if (archive == NULL || !archive->is_from_archive || archive->generation == 0 ||
-        archive->n_old_lines == 0) {
+        archive->n_old_lines == 0 || archive->is_taken_over) {
         return false;
     }
     return !archive->owns_old_lines || archive_restore_is_recent(archive, now_ms);

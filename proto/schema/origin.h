@@ -41,6 +41,18 @@ static inline bool origin_is_set(struct origin origin)
     return origin.founding != 0 || origin.restore != 0;
 }
 
+/* The entry of a site's list that names this origin, or NULL. */
+static inline const Weir__GivenUp *origin_given_up(struct origin origin, Weir__GivenUp *const *list,
+                                                   size_t count)
+{
+    for (size_t i = 0; i < count && origin_is_set(origin); i++) {
+        if (origin_equal(origin, origin_from_message(list[i]->origin))) {
+            return list[i];
+        }
+    }
+    return NULL;
+}
+
 /* Whether whoever has worked with `known` may go on with `offered`: it is the same, or a later
  * restore of that cluster. Backups up to release 1.0 name no founding, and so fit any. */
 static inline bool origin_accepts(struct origin known, struct origin offered)

@@ -8,6 +8,9 @@
 
 #define SITE_FENCE(name) WEIR__SITE__FENCE__##name
 #define SITE_STAGE(name) WEIR__SITE__STAGE__##name
+#define START_KIND(name) WEIR__SITE_START__KIND__##name
+#define START_STEP(name) WEIR__SITE_START__STEP__##name
+#define SITE_ROLE(name)  WEIR__SITE_REPORT__ROLE__##name
 
 /* `settings` may be NULL. */
 static inline Weir__Site__Fence site_fence(const Weir__ClusterSettings *settings)
@@ -18,6 +21,12 @@ static inline Weir__Site__Fence site_fence(const Weir__ClusterSettings *settings
 static inline bool site_is_replaced(const Weir__ClusterSettings *settings)
 {
     return site_fence(settings) == SITE_FENCE(REPLACED);
+}
+
+/* It is a standby, perhaps in a drill, and serves only administrators. */
+static inline bool site_is_standby(const Weir__ClusterSettings *settings)
+{
+    return site_fence(settings) == SITE_FENCE(STANDBY) || site_fence(settings) == SITE_FENCE(DRILL);
 }
 
 /* What a refused request is told. NULL: the cluster is not fenced. */
@@ -32,6 +41,10 @@ static inline const char *site_fence_text(Weir__Site__Fence fence)
         return "the archive is further behind than its --max-behind allows: see weirctl archive status";
     case SITE_FENCE(REPLACED):
         return "this cluster was replaced by one that was restored from its archive: use that cluster";
+    case SITE_FENCE(STANDBY):
+        return "this cluster is a standby: use the primary, or see weirctl site takeover";
+    case SITE_FENCE(DRILL):
+        return "this cluster is a standby in a drill, which only administrators can read: use the primary";
     default:
         return "the cluster is fenced: see weirctl health";
     }

@@ -127,6 +127,7 @@ static const struct since {
     {&weir__command__descriptor, WEIR__COMMAND__KIND_SITE, 8},
     {&weir__cmd_register_broker__descriptor, 2040 /* is_first */, 8},
     {&weir__archive_settings__descriptor, 2040 /* max_behind_ms */, 8},
+    {&weir__archive_settings__descriptor, 2260 /* is_taken_over */, 8},
     {&weir__cmd_queue__escrow__descriptor, 1160 /* clears */, 7},
     {&weir__table_flaws__descriptor, 2180 /* sibling */, 8},
     {&weir__table_flaws__descriptor, 2181 /* outdated */, 8},
