@@ -135,6 +135,7 @@ LAYERS = {
     "lib/function": "lib/delivery/event lib/objects",
     "apps/status": "lib/kafka_topic lib/risk client/admin lib/delivery/spec lib/flow proto/schema",
     "apps/worker": "client/admin lib/flow proto/schema client/handle lib/aws lib/delivery/spec lib/process",
+    "apps/registry": "client/admin lib/delivery/spec lib/serde proto/schema",
     "apps/topics/enqueue": "client/cluster proto/schema",
     "apps/topics/server": "apps/worker lib/access lib/objects client/consumer client/handle client/producer client/reader lib/delivery/spec lib/flow "
                           "lib/topics proto/schema",
@@ -149,7 +150,7 @@ PARTS = {
                       "client/admin client/producer lib/record",
     "apps/archivist": "apps/worker lib/objects client/admin client/cluster client/handle lib/archive lib/delivery/spec lib/process proto/*",
     "apps/delivery": "apps/worker lib/access lib/flow apps/topics/server lib/aws lib/topics lib/delivery/* lib/objects lib/http lib/process lib/gzip "
-                     "apps/analytics/snapshots apps/analytics/stated lib/function lib/record "
+                     "apps/analytics/snapshots apps/analytics/stated apps/registry client/admin lib/function lib/record lib/serde proto/schema "
                      "client/consumer client/handle client/producer client/queue client/reader",
     "apps/console": "lib/access apps/analytics/definition apps/cli/common apps/cli/data apps/cli/stream apps/status lib/aws lib/delivery/* lib/http lib/iam "
                     "lib/objects lib/oidc lib/process lib/topics proto/net lib/gzip lib/record",
@@ -168,7 +169,7 @@ OPEN = ("lib/kafka_topic",
         "lib/access", "lib/delivery/name", "lib/delivery/spec", "lib/dynamodb", "lib/iam", "lib/iam/rights", "lib/objects", "lib/process",
         "lib/oidc", "lib/record", "lib/sql/operator", "lib/sql/store", "lib/topics", "proto/net", "proto/route", "proto/rpc", "proto/schema", "proto/wire")
 # Further public headers of other folders.
-PUBLIC = ("lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/sql/value/rules.h",
+PUBLIC = ("lib/serde/framed.h", "lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/sql/value/rules.h",
           *(f"apps/delivery/iceberg/{name}.h" for name in ("cache", "create", "list", "metadata", "writer")),
           "apps/analytics/schedule/coordinator.h", "apps/analytics/schedule/shares.h", "apps/worker/turnstile.h",
           "client/admin/stream_details.h", "client/queue/on_behalf.h", "client/producer/marks.h", "client/producer/strict.h",

@@ -41,6 +41,7 @@ weir_library(delivery_destination SOURCES ${destinations} LINK delivery_transfer
 weir_library(delivery_redrive SOURCES redrive/redrive.c redrive/redrives.c redrive/lookup.c redrive/repeats.c redrive/resume.c
     LINK delivery_transfer)
 weir_library(delivery_running SOURCES running/delivery.c running/lane.c running/correct.c LINK delivery_transfer)
-weir_library(delivery_server SOURCES server/reconcile.c server/members.c server/reports.c server/trial.c
-    LINK delivery_running delivery_redrive delivery_destination)
+weir_library(delivery_registry SOURCES registry/registry.c LINK objects proto_schema PkgConfig::CURL)
+weir_library(delivery_server SOURCES server/reconcile.c server/members.c server/reports.c server/trial.c server/schemas.c
+    LINK delivery_registry delivery_running delivery_redrive delivery_destination)
 weir_program(weir-delivery SOURCES server/main.c LINK delivery_server topics_server PkgConfig::UV)

@@ -162,6 +162,11 @@ static bool judge_request(struct judgment *j, const void *in)
         return judge_key_control(j, in);
     case RPC_DEFINITION_CONTROL:
         return judge_definition_control(j, in);
+    case RPC_REGISTRY_SCHEMA:
+        return judge_rule(
+            j, ACCESS_weir_UseRegistry,
+            (struct access_resource){.kind = ARN_TARGET,
+                                     .name = ((const Weir__GetRegistrySchema *)in)->target});
     case RPC_QUEUE_CONTROL:
         return judge_queue_control(j, in);
     case RPC_TOPIC_CONTROL:
@@ -236,7 +241,8 @@ static void note_administrator(struct controller *c, struct session_call *call, 
     const struct access_method method = access_method(call->method);
     if (method.check == ACCESS_PUBLIC || method.check == ACCESS_FILTERED ||
         method.rule == ACCESS_weir_DescribeCluster || call->method == RPC_LEASE_SYNC ||
-        call->method == RPC_LEASE_CHECKPOINT || watch_settings(c->watch) == NULL) {
+        call->method == RPC_LEASE_CHECKPOINT || call->method == RPC_REGISTRY_SCHEMA ||
+        watch_settings(c->watch) == NULL) {
         return;
     }
     AUTO(arena_release) struct arena arena = {.limit = ARENA_REQUEST_LIMIT};

@@ -127,7 +127,9 @@ static enum status take_endpoint(const struct program *program, const char *url,
     }
     if (status == STATUS_OK && target_traits(out)->takes_api_keys &&
         program->delivery.region != NULL) {
-        status = take_keys(program->delivery.region, out, error);
+        status = out->worker_credentials ? take_text(program->delivery.region, "--region",
+                                                     out->region, sizeof(out->region), error)
+                                         : take_keys(program->delivery.region, out, error);
     }
     return status == STATUS_OK ? read_authority(program->delivery.authority, out, error) : status;
 }
@@ -155,6 +157,11 @@ static enum status take_options(const struct program *program, struct target *ou
                    "--auth must be none, bearer, oauth2 or sigv4");
     values_require(&values, sse == NULL || target_sse_parse(sse, &out->sse),
                    "--sse must be none, AES256, aws:kms or aws:kms:dsse");
+    const char *unknown = values_text(&values, "--unknown-ids");
+    out->rejects_unknown_ids = unknown != NULL && strcmp(unknown, "reject") == 0;
+    values_require(&values,
+                   unknown == NULL || out->rejects_unknown_ids || strcmp(unknown, "wait") == 0,
+                   "--unknown-ids must be wait or reject");
     out->max_connections =
         values_number(&values, "--max-connections", 1, TARGET_CONNECTIONS_MAX, 0);
     *error = values.error;

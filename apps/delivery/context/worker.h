@@ -75,6 +75,7 @@ struct worker {
     uint64_t swept_revision; /* reconcile.c's */
     uint64_t reported_ms;
     struct members members;
+    struct schema_fetches *fetches; /* schemas.c's; NULL: there has been no registry */
 };
 
 /* A version of a definition, for as long as a window needs it. */

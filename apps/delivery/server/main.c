@@ -119,6 +119,9 @@ static enum status start(void *context, struct worker_process *process, const vo
                  : status;
     status = status == STATUS_OK ? worker_repeat(process, POOL_SWEEP_MS, pools_sweep, NULL, error)
                                  : status;
+    status = status == STATUS_OK
+                 ? worker_repeat(process, SCHEMAS_POLL_MS, schemas_poll, worker, error)
+                 : status;
     return status == STATUS_OK
                ? worker_repeat(process, WORKER_POLL_MS, deliveries_reconcile, worker, error)
                : status;
@@ -129,6 +132,7 @@ static void stop(void *context)
     struct program *p = context;
     deliveries_stop(&p->worker);
     topics_join(p->topics);
+    schemas_stop(&p->worker);
     targets_release(&p->worker);
     pools_close();
 }

@@ -21,6 +21,12 @@ void members_take(struct members *members, const struct weir_definitions *list, 
 /* Opens the deliveries that are this worker's, and ends the others. */
 void members_assign(struct worker *worker, uint64_t now_ms);
 
+/* schemas.c: fetches what readers need from registries. */
+
+enum { SCHEMAS_POLL_MS = 25 };
+void schemas_poll(void *context);         /* a step for worker_repeat(), with the worker */
+void schemas_stop(struct worker *worker); /* after its last step */
+
 /* trial.c */
 
 /* For worker_requests: "ok", or why the delivery of this name cannot work. */

@@ -52,6 +52,7 @@ static const struct field fields[] = {
     TEXT(oauth_url),
     TEXT(oauth_scope),
     TEXT(signing_name),
+    {"rejects_unknown_ids", FIELD_FLAG, offsetof(struct target, rejects_unknown_ids), 0, NULL},
 };
 enum { FIELD_COUNT = sizeof(fields) / sizeof(fields[0]) };
 
@@ -155,6 +156,9 @@ static const char *option_problem(const struct target *t)
     if (t->max_connections > (target_traits(t)->is_database ? TARGET_CONNECTIONS_MAX : 0)) {
         return "--max-connections is for a database, and is at most 1000";
     }
+    if (t->rejects_unknown_ids && !target_traits(t)->has_schemas) {
+        return "--unknown-ids is for a registry";
+    }
     return catalog_problem(t);
 }
 
@@ -165,9 +169,11 @@ enum status target_check(const struct target *target, struct error *error)
         return STATUS_INVALID;
     }
     if (target->worker_credentials &&
-        (!target_traits(target)->has_buckets || target->access_key[0] != '\0')) {
-        return error_set(error, STATUS_INVALID,
-                         "worker credentials are only for an object store without an access key");
+        (!(target_traits(target)->has_buckets || target_is_glue(target)) ||
+         target->access_key[0] != '\0')) {
+        return error_set(
+            error, STATUS_INVALID,
+            "worker credentials are only for an object store or Glue's registry without an access key");
     }
     const char *problem = option_problem(target);
     if (problem != NULL) {

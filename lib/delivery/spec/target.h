@@ -70,6 +70,7 @@ struct target {
     char oauth_url[TARGET_PATH_BYTES];      /* "": the catalog's /v1/oauth/tokens */
     char oauth_scope[TARGET_PATH_BYTES];    /* "": catalog */
     char signing_name[TARGET_REGION_BYTES]; /* the service in SigV4's scope, such as glue */
+    bool rejects_unknown_ids; /* of a registry: else a record whose schema it lacks waits */
     /* Not in the body. */
     struct target_grant {
         char name[TARGET_ROLE_BYTES], url[TARGET_PATH_BYTES];
@@ -91,6 +92,7 @@ struct target_traits {
     bool is_catalog;  /* it names tables whose files are elsewhere: REST at `url`, or `path` */
     bool is_function; /* it can be invoked, and can transform records */
     bool has_streams; /* a delivery names one with `into`, and records keep their partition keys */
+    bool has_schemas; /* it is a registry, which is read and takes no records */
     bool needs_table; /* a delivery must name a table or an index */
     bool manages_table;    /* workers create and alter the table, and replace its rows by keys */
     bool stages_in_backup; /* it loads files from the backup's store, and gets that store's keys */
@@ -117,6 +119,11 @@ static inline const struct target_traits *target_traits(const struct target *tar
 static inline bool target_has_objects(enum target_type type)
 {
     return target_types[type]->has_objects;
+}
+
+static inline bool target_is_glue(const struct target *target)
+{
+    return target_traits(target)->has_schemas && target->region[0] != '\0';
 }
 
 /* The names of the definition's secrets that hold the parts of the session token, in order. */

@@ -1,0 +1,13 @@
+/* The client of schema registries: Confluent's REST API, which Karapace, Apicurio and Redpanda also serve,
+ * and GetSchemaVersion of AWS Glue. Blocks, on the thread that owns the connector. */
+#pragma once
+
+#include "lib/objects/connector.h"
+
+/* Appends a packed RegistrySchema, with all that the schema refers to. `id` is as in GetRegistrySchema.
+ * It gives up after 15 seconds. Every failure has a message.
+ *
+ * NOT_FOUND: the registry itself has said that it has no such ID. A bare 404, as from a wrong URL or a
+ * proxy, is another error, and so is a missing reference. */
+NODISCARD enum status registry_fetch(struct connector *http, const struct target *target,
+                                     struct bytes id, struct buf *out, struct error *error);
