@@ -101,7 +101,7 @@ LAYERS = {
     "controller/core/scaling": "controller/core",
     "controller/raft": "proto/rpc proto/net proto/schema",
     "controller/state/secret": "",
-    "controller/state/db": "lib/usage lib/archive lib/dynamodb proto/schema",
+    "controller/state/db": "lib/access lib/team lib/usage lib/archive lib/dynamodb proto/schema",
     "controller/state": "lib/access controller/state/db controller/core/election controller/core/moves controller/core proto/schema",
     "controller/state/command": "lib/team lib/identity lib/flow lib/iam lib/access lib/archive lib/delivery/spec lib/dynamodb proto/wire proto/schema "
                                 "controller/state/db controller/core/coordinator controller/core/lease controller/core/moves controller/core "
@@ -188,7 +188,8 @@ PUBLIC = ("lib/serde/framed.h", "lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/
           "controller/state/db/flows.h", "lib/sql/record/nested.h", "lib/record/file/objects.h", "broker/stream/shard/due.h",
           "lib/usage/owner.h", "lib/usage/prices.h", "lib/record/file/text.h", "broker/stream/history/meter.h", "controller/state/db/usage.h",
           "controller/active/kafka_groups.h", "controller/state/command/kafka_groups.h", "controller/state/db/kafka_groups.h",
-          "controller/state/db/indexes.h", "controller/state/db/mentions.h", "controller/state/db/definition_tags.h", "proto/route/search.h",
+          "controller/state/db/indexes.h", "controller/state/db/mentions.h", "controller/state/db/definition_tags.h",
+          "controller/state/db/owner.h", "proto/route/search.h",
           "broker/stream/api/partition.h", "broker/stream/shard/ordinals.h",
           "apps/delivery/destination/list.h", "apps/delivery/redrive/redrives.h", "apps/delivery/catalog/commit.h")
 PURE = ("apps/analytics/exchange/", "apps/analytics/schedule/", "apps/archivist/core/", "apps/delivery/window/", "apps/topics/fanout/",

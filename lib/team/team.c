@@ -53,6 +53,16 @@ const Weir__Team *team_of(const Weir__ClusterSettings *settings, const char *nam
     return by_prefix;
 }
 
+bool team_depends_on_tags(const Weir__ClusterSettings *settings, const char *name)
+{
+    bool has_tags = false;
+    for (size_t t = 0; t < settings->n_teams; t++) {
+        has_tags |= settings->teams[t]->n_tags > 0;
+    }
+    const Weir__Team *by_prefix = has_tags ? team_of(settings, name, NULL, 0) : NULL;
+    return has_tags && (by_prefix == NULL || team_has_prefix(by_prefix, ""));
+}
+
 const Weir__Team *team_of_stream(const Weir__ClusterSettings *settings, const char *name,
                                  const Weir__StreamAttributes *attributes)
 {

@@ -24,6 +24,9 @@ enum {
 const Weir__Team *team_of(const Weir__ClusterSettings *settings, const char *name,
                           Weir__Tag *const *tags, size_t tag_count);
 
+/* False: a resource of this name has the same team whatever its tags are, so they need not be read. */
+bool team_depends_on_tags(const Weir__ClusterSettings *settings, const char *name);
+
 /* The stream of a Firehose stream goes by its owner's name and tags. Those that only Weir itself
  * writes have no team. */
 const Weir__Team *team_of_stream(const Weir__ClusterSettings *settings, const char *name,

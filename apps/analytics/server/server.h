@@ -20,8 +20,6 @@
 #include "apps/worker/watch.h"
 #include "base/metrics.h"
 
-#define EXCHANGE_STREAM_PREFIX "_weir_sql_rows_" /* and the number of the layout */
-
 enum { ALL_TASKS = 0 }; /* as `work`: a worker yields all of them or none */
 
 enum { TASK_MEMORY_MIN = 1024 * 1024 };

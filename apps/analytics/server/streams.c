@@ -5,6 +5,7 @@
 #include "apps/analytics/server/run.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
+#include "base/derived_stream.h"
 #include "base/trace.h"
 
 enum { POLL_MS = 2000, CLEAN_MS = 10000, EXCHANGE_HOURS = 2 };

@@ -6,6 +6,7 @@
 #include "apps/analytics/server/run.h"
 #include "base/clock.h"
 #include "base/crc32c.h"
+#include "base/derived_stream.h"
 #include "base/minmax.h"
 #include "base/trace.h"
 #include "lib/sql/operator/stall.h"

@@ -9,6 +9,7 @@
 
 #include "apps/analytics/definition/calls.h"
 #include "base/clock.h"
+#include "base/derived_stream.h"
 #include "base/minmax.h"
 #include "base/random.h"
 #include "client/admin/stream_key.h"

@@ -12,8 +12,6 @@
 
 #include "base/bytes.h"
 
-#define SNAPSHOT_STREAM_PREFIX "_weir_sql_state_"
-
 /* Whose snapshots. All is borrowed while a writer or reader is open. */
 struct snapshot_owner {
     struct weir_client *client;

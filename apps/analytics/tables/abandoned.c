@@ -1,5 +1,6 @@
 /* Which streams of tables are still needed: those that the definitions name. */
 #include "apps/analytics/tables/tables.h"
+#include "base/derived_stream.h"
 
 enum { YOUNG_MS = 86400000 };
 

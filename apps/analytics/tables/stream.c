@@ -7,6 +7,7 @@
 #include "apps/analytics/definition/calls.h"
 #include "base/check.h"
 #include "base/crc32c.h"
+#include "base/derived_stream.h"
 #include "base/random.h"
 
 enum { PIECES_MAX = TABLE_BYTES_MAX / TABLE_PIECE_BYTES, WAIT_MS = 500, READ_BYTES = 4 << 20 };

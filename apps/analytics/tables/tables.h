@@ -10,8 +10,6 @@
 
 #include "apps/analytics/definition/definition.h"
 
-#define TABLE_STREAM_PREFIX "_weir_sql_table_"
-
 enum { TABLE_PIECE_BYTES = 512 * 1024, TABLE_RETENTION_HOURS = 8760 };
 
 /* Makes a stream of a new name, and puts the file there: 1 to TABLE_BYTES_MAX bytes. After an error

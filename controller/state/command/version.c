@@ -135,6 +135,8 @@ static const struct since {
     {&weir__kafka_topic__descriptor, 2101 /* hash_order */, 8},
     {&weir__cmd_shards_sealed__shard__descriptor, 2100 /* ordinal_end */, 8},
     {&weir__cmd_archive__resumed__descriptor, 2100 /* ordinal_end */, 8},
+    {&weir__team__descriptor, 7 /* counts_all */, 8},
+    {&weir__flow_increment__descriptor, 2310 /* notifications */, 8},
 };
 
 uint32_t command_field_version(const ProtobufCMessageDescriptor *message, uint32_t field)

@@ -48,27 +48,14 @@ static struct bytes quoted_source(const struct node *string, const struct node *
                                          : bytes_of(first, (size_t)(last - first) + 1);
 }
 
-/* The AWS APIs keep [{"Key": ..., "Value": ...}] in the body's member "api". That of a delivery is an
- * object with "tags"; that of an SQL application is a string of JSON with "Tags". A mapping has an
- * object "Tags" in the member "mapping". */
-struct definition_tags definition_tags_read(struct bytes body, struct arena *arena)
+struct definition_tags definition_tags_of(const struct node *list, struct arena *arena)
 {
-    bool has_view = mentions(body, "\"api\"") || mentions(body, "\"mapping\"");
-    const struct node *tree = has_view ? parse(body, arena) : NULL;
-    const struct node *api = node_get(tree, "api"), *mapping = node_get(tree, "mapping");
-    const struct node *function = node_get(mapping, "FunctionArn");
-    bool is_quoted = api != NULL && api->kind == NODE_STRING;
-    const struct node *list = is_quoted         ? node_get(parse(api->text, arena), "Tags")
-                              : mapping != NULL ? node_get(mapping, "Tags")
-                                                : node_get(api, "tags");
-    struct definition_tags found = {.function_arn =
-                                        function == NULL ? (struct bytes){0} : function->text};
+    struct definition_tags found = {0};
     if (list == NULL || list->count == 0) {
         return found;
     }
     Weir__Tag *tag = arena_take(arena, list->count * sizeof(*tag));
     found.tags = arena_take(arena, list->count * sizeof(Weir__Tag *));
-    found.source = is_quoted ? quoted_source(api, list) : list->source;
     if (tag == NULL || found.tags == NULL) {
         return found;
     }
@@ -82,6 +69,27 @@ struct definition_tags definition_tags_read(struct bytes body, struct arena *are
         found.tags[found.count++] = tag++;
     }
     return arena->failed ? (struct definition_tags){0} : found;
+}
+
+/* The AWS APIs keep [{"Key": ..., "Value": ...}] in the body's member "api". That of a delivery is an
+ * object with "tags"; that of an SQL application is a string of JSON with "Tags". A mapping has an
+ * object "Tags" in the member "mapping". */
+struct definition_tags definition_tags_read(struct bytes body, struct arena *arena)
+{
+    bool has_view = mentions(body, "\"api\"") || mentions(body, "\"mapping\"");
+    const struct node *tree = has_view ? parse(body, arena) : NULL;
+    const struct node *api = node_get(tree, "api"), *mapping = node_get(tree, "mapping");
+    const struct node *function = node_get(mapping, "FunctionArn");
+    bool is_quoted = api != NULL && api->kind == NODE_STRING;
+    const struct node *list = is_quoted         ? node_get(parse(api->text, arena), "Tags")
+                              : mapping != NULL ? node_get(mapping, "Tags")
+                                                : node_get(api, "tags");
+    struct definition_tags found = definition_tags_of(list, arena);
+    if (list != NULL && list->count > 0) {
+        found.source = is_quoted ? quoted_source(api, list) : list->source;
+    }
+    found.function_arn = function == NULL ? (struct bytes){0} : function->text;
+    return found.count > 0 && arena->failed ? (struct definition_tags){0} : found;
 }
 
 static bool set_owner_tags(Weir__StreamAttributes *a, const struct definition_tags *from)

@@ -14,6 +14,9 @@ struct definition_tags {
 
 /* In the arena, and borrowed from `body`. None if the arena fails. */
 struct definition_tags definition_tags_read(struct bytes body, struct arena *arena);
+/* The same of a JSON object, or of a list of objects with Key and Value. `list` may be NULL. */
+struct node;
+struct definition_tags definition_tags_of(const struct node *list, struct arena *arena);
 
 /* If `stream` belongs to a Firehose stream that exists, replaces the owner_tags of its attributes,
  * which are on the heap. False: out of memory. */
