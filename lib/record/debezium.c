@@ -301,7 +301,7 @@ static bool spells_placeholder(struct bytes array)
 }
 
 /* PostgreSQL does not log a large value that an update leaves unchanged. Debezium has a placeholder
- * for it: as text, in base64, as a UUID or as an hstore, and each of them in an array. */
+ * for it: as text, in base64 or hex, as a UUID or as an hstore, and each of them in an array. */
 static bool is_placeholder(struct bytes value)
 {
     struct json_reader json = scan_of(value, NULL);
@@ -315,6 +315,7 @@ static bool is_placeholder(struct bytes value)
     }
     return value_is(value, "\"" PLACEHOLDER "\"") ||
            value_is(value, "\"X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ==\"") ||
+           value_is(value, "\"X'5F5F646562657A69756D5F756E617661696C61626C655F76616C7565'\"") ||
            value_is(value, "\"b68a35a7-17ad-35b3-af2a-ae46edb4545a\"") ||
            value_is(value, "\"{\\\"" PLACEHOLDER "\\\":\\\"" PLACEHOLDER "\\\"}\"") ||
            (begins_object(value) && value_at(value, PLACEHOLDER).size > 0);

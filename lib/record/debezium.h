@@ -48,6 +48,9 @@ struct bytes debezium_flattened(struct bytes record);
 
 struct columns;
 
+/* A member that Weir's own schemas add to a field: its type, as columns_parse() reads it. */
+#define DEBEZIUM_COLUMN_TYPE "weir.type"
+
 /* Cuts the first schema off, and appends its columns as columns_parse() reads them, with the types that
  * take the values of debezium_read(). Structs and maps are left to their values.
  *

@@ -164,7 +164,9 @@ enum status debezium_take_columns(struct bytes *schemas, const struct columns *t
     for (const struct node *f = fields.first; f != NULL && status == STATUS_OK; f = f->next) {
         char room[COLUMN_TYPE_BYTES];
         const struct node *items = node_get(f, "items");
-        const char *type = stated_scalar(items != NULL ? items : f, room);
+        struct bytes own = member_text(f, DEBEZIUM_COLUMN_TYPE);
+        const char *type = own.size > 0 ? (const char *)arena_copy(&arena, own).data
+                                        : stated_scalar(items != NULL ? items : f, room);
         struct bytes name = member_text(f, "field");
         if (type == NULL || name.size == 0 || name.size >= COLUMN_NAME_BYTES ||
             json_has_controls(name) || names_match(name, bytes_of_string(CHANGE_DELETED))) {

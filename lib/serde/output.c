@@ -1,0 +1,357 @@
+#include "lib/serde/output.h"
+
+#include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/date.h"
+#include "base/json.h"
+#include "base/json_scan.h"
+#include "base/minmax.h"
+#include "base/text.h"
+#include "lib/record/numeral.h"
+#include "lib/record/times.h"
+
+enum { SCALAR_ROOM = 64, SECOND_NANOS = 1000000000 };
+
+bool output_fail(struct serde_output *o, enum status status, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(o->cause, ERROR_TEXT_BYTES, format, arguments);
+    va_end(arguments);
+    o->status = status;
+    return false;
+}
+
+bool output_fail_in(struct serde_output *o, const struct serde_field *field)
+{
+    if (o->path_count < OUTPUT_PATH_NAMES) {
+        o->path[o->path_count] = field->name;
+    }
+    o->path_count++;
+    return false;
+}
+
+bool output_grow(struct serde_output *o, size_t more)
+{
+    if (o->buf->size + more > o->size_max) {
+        return output_fail(o, STATUS_TOO_LARGE,
+                           "makes too much JSON: the limit is 4 MiB and 256 times the record's "
+                           "size, and at most %d MiB",
+                           SERDE_JSON_BYTES_MAX >> 20);
+    }
+    if (buf_reserve(o->buf, more) != STATUS_OK) {
+        return output_fail(o, STATUS_NO_MEMORY, "needs more memory than there is");
+    }
+    o->end = min_u64(o->buf->capacity, o->size_max);
+    return true;
+}
+
+/* The functions that write a short value ask for SCALAR_ROOM, and then use these two. */
+static char *output_cursor(const struct serde_output *o)
+{
+    return (char *)o->buf->data + o->buf->size;
+}
+
+static bool output_ends_at(struct serde_output *o, const char *end)
+{
+    o->buf->size = (size_t)(end - (const char *)o->buf->data);
+    return true;
+}
+
+/* ---- numbers ---- */
+
+/* The last `count` digits of the number. Like the following functions, it returns their end. */
+static inline char *put_last_digits(char *to, uint64_t number, unsigned count)
+{
+    char *at = to + count;
+    for (; at - to >= 2; number /= 100) {
+        unsigned pair = (unsigned)(number % 100);
+        *--at = (char)('0' + pair % 10);
+        *--at = (char)('0' + pair / 10);
+    }
+    if (at > to) {
+        *to = (char)('0' + number % 10);
+    }
+    return to + count;
+}
+
+/* With zeros in front, up to `least` digits. */
+static char *put_number(char *to, uint64_t number, unsigned least)
+{
+    unsigned count = 1;
+    for (uint64_t bound = 10; count < 20 && number >= bound; bound *= 10) {
+        count++;
+    }
+    return put_last_digits(to, number, count > least ? count : least);
+}
+
+/* number / 10^scale, with `scale` digits behind the point. */
+static char *put_scaled(char *to, bool is_negative, uint64_t number, unsigned scale)
+{
+    *to = '-';
+    char *end = put_number(to + is_negative, number, scale + 1);
+    if (scale == 0) {
+        return end;
+    }
+    memmove(end - scale + 1, end - scale, scale);
+    *(end - scale) = '.';
+    return end + 1;
+}
+
+static uint64_t magnitude_of(int64_t number)
+{
+    return number < 0 ? 0 - (uint64_t)number : (uint64_t)number;
+}
+
+bool output_unsigned(struct serde_output *o, uint64_t number)
+{
+    return output_room(o, SCALAR_ROOM) &&
+           output_ends_at(o, put_number(output_cursor(o), number, 1));
+}
+
+/* For the usual magnitudes; otherwise NULL. The number is mantissa / 2^shift. It is rounded to more and
+ * more decimal places, until the error is below half the distance to its neighbours. */
+static char *put_usual_real(char *to, double number, bool is_float)
+{
+    enum { PLACES_MAX = 22, SHIFT_MAX = 100 };
+    uint64_t bits = 0;
+    memcpy(&bits, &number, sizeof(bits));
+    const uint64_t one = UINT64_C(1) << 52, fraction = bits & (one - 1);
+    const int unused = is_float ? 29 : 0, shift = 1075 - (int)(bits >> 52 & 0x7ff) - unused;
+    if (shift <= 0 || shift > SHIFT_MAX) {
+        return NULL;
+    }
+    uint128 scaled = (one | fraction) >> unused, distance = 1;
+    const uint128 half = (uint128)1 << (shift - 1), mask = 2 * half - 1;
+    for (unsigned places = 1; places <= PLACES_MAX; places++) {
+        scaled *= 10;
+        distance *= 10;
+        uint128 below = scaled & mask, error = below < half ? below : mask + 1 - below;
+        /* The lower neighbour of a power of two is half as far away. */
+        if ((fraction == 0 ? 4 * error : 2 * error) < distance) {
+            return put_scaled(to, number < 0, (uint64_t)((scaled + half) >> shift), places);
+        }
+    }
+    return NULL;
+}
+
+bool output_real(struct serde_output *o, uint64_t bits, bool is_float)
+{
+    double number = 0;
+    float single = 0;
+    memcpy(&number, &bits, sizeof(number));
+    memcpy(&single, &(uint32_t){(uint32_t)bits}, sizeof(single));
+    number = is_float ? (double)single : number;
+    if (!isfinite(number)) {
+        return output_word(o, isnan(number) ? "\"NaN\""
+                              : number > 0  ? "\"Infinity\""
+                                            : "\"-Infinity\"");
+    }
+    if (number == 0) {
+        return output_word(o, signbit(number) ? "-0.0" : "0.0");
+    }
+    if (!output_room(o, SCALAR_ROOM)) {
+        return false;
+    }
+    char *to = output_cursor(o), *end = put_usual_real(to, number, is_float);
+    for (int digits = is_float ? 6 : 15; end == NULL; digits++) {
+        int size = snprintf(to, SCALAR_ROOM, "%.*g", digits, number);
+        if (digits == 17 || (is_float ? (double)strtof(to, NULL) : strtod(to, NULL)) == number) {
+            end = strpbrk(to, ".e") != NULL ? to + size : stpcpy(to + size, ".0");
+        }
+    }
+    return output_ends_at(o, end);
+}
+
+/* Divides the big-endian number by ten until nothing is left. */
+static bool output_long_decimal(struct serde_output *o, struct bytes unscaled, int64_t scale)
+{
+    enum { BYTES_MAX = 512, PLACES_MAX = 1500 };
+    uint8_t rest[BYTES_MAX];
+    char text[2 * PLACES_MAX], *at = text + sizeof(text);
+    if (unscaled.size > BYTES_MAX || scale > PLACES_MAX || scale < -PLACES_MAX) {
+        return output_fail(o, STATUS_TOO_LARGE,
+                           "is a decimal with more than %d bytes, or with a scale beyond %d",
+                           BYTES_MAX, PLACES_MAX);
+    }
+    bool is_negative = unscaled.size > 0 && unscaled.data[0] >= 0x80, is_zero = true;
+    unsigned carry = is_negative;
+    for (size_t i = unscaled.size; i-- > 0; carry >>= 8) {
+        carry += is_negative ? 0xffU ^ unscaled.data[i] : unscaled.data[i];
+        rest[i] = (uint8_t)carry;
+        is_zero &= rest[i] == 0;
+    }
+    for (; scale < 0 && !is_zero; scale++) {
+        *--at = '0';
+    }
+    for (int64_t digits = 0; digits == 0 || digits <= scale || !is_zero; digits++) {
+        unsigned remainder = 0;
+        is_zero = true;
+        for (size_t i = 0; i < unscaled.size; i++) {
+            remainder = remainder << 8 | rest[i];
+            rest[i] = (uint8_t)(remainder / 10);
+            remainder %= 10;
+            is_zero &= rest[i] == 0;
+        }
+        if (digits == scale && scale > 0) {
+            *--at = '.';
+        }
+        *--at = (char)('0' + remainder);
+    }
+    at[-1] = '-';
+    at -= is_negative;
+    return output_raw(o, bytes_of(at, (size_t)(text + sizeof(text) - at)));
+}
+
+bool output_decimal(struct serde_output *o, struct bytes unscaled, int64_t scale)
+{
+    /* A fixed has its sign in all the bytes that it does not need. */
+    while (unscaled.size > 1 && unscaled.data[0] == (unscaled.data[1] >= 0x80 ? 0xff : 0)) {
+        unscaled = bytes_of(unscaled.data + 1, unscaled.size - 1);
+    }
+    if (unscaled.size > sizeof(uint128) || scale < 0 || scale > 38) {
+        return output_long_decimal(o, unscaled, scale);
+    }
+    uint128 bits = unscaled.size > 0 && unscaled.data[0] >= 0x80 ? ~(uint128)0 : 0;
+    for (size_t i = 0; i < unscaled.size; i++) {
+        bits = bits << 8 | unscaled.data[i];
+    }
+    if (unscaled.size > sizeof(int64_t)) {
+        char text[NUMERAL_TEXT_BYTES];
+        return output_word(o, numeral_write((int128)bits, (unsigned)scale, text));
+    }
+    int64_t number = (int64_t)bits;
+    return output_room(o, SCALAR_ROOM) &&
+           output_ends_at(
+               o, put_scaled(output_cursor(o), number < 0, magnitude_of(number), (unsigned)scale));
+}
+
+/* ---- times ---- */
+
+static char *put_fraction(char *to, uint32_t nanos)
+{
+    if (nanos == 0) {
+        return to;
+    }
+    *to++ = '.';
+    return nanos % 1000000 == 0 ? put_last_digits(to, nanos / 1000000, 3)
+           : nanos % 1000 == 0  ? put_last_digits(to, nanos / 1000, 6)
+                                : put_last_digits(to, nanos, 9);
+}
+
+static char *put_clock(char *to, uint64_t seconds, uint32_t nanos)
+{
+    to = put_number(to, seconds / 3600, 2);
+    *to++ = ':';
+    to = put_last_digits(to, seconds / 60 % 60, 2);
+    *to++ = ':';
+    return put_fraction(put_last_digits(to, seconds % 60, 2), nanos);
+}
+
+/* A duration, or a time of day. MySQL's times can be negative, and longer than a day. */
+static char *put_span(char *to, bool is_duration, int64_t seconds, uint32_t nanos)
+{
+    bool borrows = seconds < 0 && nanos > 0;
+    uint64_t whole = magnitude_of(seconds) - borrows;
+    nanos = borrows ? SECOND_NANOS - nanos : nanos;
+    to = stpcpy(stpcpy(to, is_duration ? "PT" : ""), seconds < 0 ? "-" : "");
+    return is_duration ? stpcpy(put_fraction(put_number(to, whole, 1), nanos), "S")
+                       : put_clock(to, whole, nanos);
+}
+
+/* Outside the years 1 to 9999 it is a word, as in debezium_read(). */
+static char *put_moment(char *to, enum serde_meaning meaning, int64_t seconds, uint32_t nanos)
+{
+    enum { FIRST_DAY = -719162, LAST_DAY = 2932896 };
+    int64_t days = times_floor(seconds, DAY_S);
+    if (days < FIRST_DAY || days > LAST_DAY) {
+        return stpcpy(to, "out of range");
+    }
+    struct date date = date_of_days(days);
+    to = put_last_digits(to, (uint64_t)date.year, 4);
+    *to++ = '-';
+    to = put_last_digits(to, (uint64_t)date.month, 2);
+    *to++ = '-';
+    to = put_last_digits(to, (uint64_t)date.day, 2);
+    if (meaning == MEANS_DATE) {
+        return to;
+    }
+    *to++ = 'T';
+    to = put_clock(to, (uint64_t)(seconds - days * DAY_S), nanos);
+    *to = 'Z';
+    return to + (meaning == MEANS_INSTANT);
+}
+
+bool output_time(struct serde_output *o, enum serde_meaning meaning, int64_t seconds,
+                 uint32_t nanos)
+{
+    if (!output_room(o, SCALAR_ROOM)) {
+        return false;
+    }
+    char *to = output_cursor(o);
+    *to++ = '"';
+    to = meaning == MEANS_TIME || meaning == MEANS_DURATION
+             ? put_span(to, meaning == MEANS_DURATION, seconds, nanos)
+             : put_moment(to, meaning, seconds, nanos);
+    *to++ = '"';
+    return output_ends_at(o, to);
+}
+
+bool output_integer(struct serde_output *o, const struct serde_type *type, int64_t number)
+{
+    /* Debezium writes infinity as a number near the limit of 64 bits, in any unit. */
+    const uint64_t infinite = UINT64_C(9223372036800000000);
+    if (type->meaning == MEANS_ITSELF) {
+        return output_room(o, SCALAR_ROOM) &&
+               output_ends_at(o, put_scaled(output_cursor(o), number < 0, magnitude_of(number), 0));
+    }
+    if (type->meaning == MEANS_DATE) {
+        return output_time(o, MEANS_DATE, number == (int32_t)number ? number * DAY_S : INT64_MAX,
+                           0);
+    }
+    if (type->meaning != MEANS_TIME && type->meaning != MEANS_DURATION &&
+        magnitude_of(number) >= infinite) {
+        return output_word(o, number > 0 ? "\"infinity\"" : "\"-infinity\"");
+    }
+    unsigned digits = type->logical->digits;
+    int64_t per_second = digits == 3 ? 1000 : digits == 6 ? 1000000 : SECOND_NANOS;
+    int64_t rest = number % per_second;
+    rest += rest < 0 ? per_second : 0;
+    return output_time(o, type->meaning, times_floor(number, per_second),
+                       (uint32_t)rest * (SECOND_NANOS / (uint32_t)per_second));
+}
+
+/* ---- text and bytes ---- */
+
+bool output_string(struct serde_output *o, struct bytes text)
+{
+    if (!output_room(o, text.size + 2)) {
+        return false;
+    }
+    if (json_plain_prefix(text) == text.size) {
+        char *to = output_cursor(o);
+        to[0] = to[text.size + 1] = '"';
+        memcpy(to + 1, text.data, text.size);
+        return output_ends_at(o, to + text.size + 2);
+    }
+    if (!utf8_is_valid(text)) {
+        return output_fail(o, STATUS_INVALID, "is a string that is not UTF-8");
+    }
+    struct json json = {.out = *o->buf};
+    json_text(&json, NULL, text);
+    *o->buf = json.out;
+    return json.failed ? output_fail(o, STATUS_NO_MEMORY, "needs more memory than there is")
+                       : output_room(o, 0);
+}
+
+bool output_hex(struct serde_output *o, struct bytes bytes)
+{
+    if (!output_room(o, 2 * bytes.size + sizeof("\"X''\""))) {
+        return false;
+    }
+    char *digits = stpcpy(output_cursor(o), "\"X'");
+    hex_write_upper(bytes.data, bytes.size, digits);
+    return output_ends_at(o, stpcpy(digits + 2 * bytes.size, "'\""));
+}
