@@ -6,6 +6,8 @@ weir_library(record
             columns.c cells.c map_keys.c duplicates.c unmatched.c infer.c evolve.c evolve_stated.c widen.c siblings.c notices.c change.c debezium.c debezium_types.c
     LINK base m)
 
+weir_library(record_details SOURCES details.c LINK proto_wire weir_headers base)
+
 weir_library(record_file
     SOURCES file/file.c file/text.c file/json_rows.c file/csv_header.c file/csv_rows.c file/csv_values.c
             file/objects.c

@@ -105,6 +105,32 @@ static enum status read_key_members(struct bytes object, struct key_column *colu
     return arena->failed ? STATUS_NO_MEMORY : STATUS_OK;
 }
 
+/* Fields that are small numbers or short strings. Those are the messages that can be valid UTF-8. */
+static bool is_short_protobuf(struct bytes key)
+{
+    enum { WIRE_VARINT = 0, WIRE_SIZED = 2, FIRST_FIELD = 1 << 3 };
+    size_t at = 0;
+    while (at + 1 < key.size && key.data[at] >= FIRST_FIELD) {
+        unsigned wire = key.data[at] & 7;
+        if (wire != WIRE_VARINT && wire != WIRE_SIZED) {
+            return false;
+        }
+        at += 2 + (wire == WIRE_SIZED ? (size_t)key.data[at + 1] : 0);
+    }
+    return at == key.size;
+}
+
+/* Short keys of Avro, of Protobuf and of Kafka's serializers of integers are often valid UTF-8. Any
+ * other key that begins with a control character, such as a tab, is text. */
+static bool is_serialized(struct bytes key)
+{
+    char framing[FRAMING_TEXT_BYTES];
+    uint8_t first = key.data[0];
+    bool is_avro = key.size == 1 || first == 2 * (key.size - 1); /* a number, or a string */
+    return first < ' ' &&
+           (first == 0 || is_avro || is_short_protobuf(key) || framing_describe(key, framing));
+}
+
 enum status record_key_read(struct record_key key, struct key_column *columns, size_t count,
                             struct arena *arena, struct error *error)
 {
@@ -113,20 +139,28 @@ enum status record_key_read(struct record_key key, struct key_column *columns, s
         return error_set(error, STATUS_VALIDATION, "it has no partition key");
     }
     struct bytes json = json_of_key(key.text);
-    /* Short keys of Avro, of Protobuf and of Kafka's serializers of integers are often valid UTF-8,
-     * but begin with a control character. Further on, text may have one as a separator. */
+    bool takes_whole = count == 1 && columns[0].fallback == KEY_TAKES_WHOLE;
     if (key.is_substitute || !utf8_is_valid(key.text) ||
-        (json.size == 0 && key.text.data[0] < ' ')) {
+        (json.size == 0 && is_serialized(key.text))) {
         return refuse_binary_key(key, error);
     }
-    if (key_begins_with(key.text, "Struct{") && key.text.data[key.text.size - 1] == '}') {
+    if (!takes_whole && key_begins_with(key.text, "Struct{") &&
+        key.text.data[key.text.size - 1] == '}') {
         return error_set(error, STATUS_VALIDATION,
                          "its key is Struct{…}, from Kafka Connect's StringConverter; set "
                          "key.converter to JsonConverter");
     }
     json = json.size > 0 ? without_key_schema(json, columns[0].name, arena) : json;
     if (json.size > 0 && json.data[0] == '{') {
-        return read_key_members(json, columns, count, arena, error);
+        if (!takes_whole || key_member(json, columns[0].name, arena).size > 0) {
+            return read_key_members(json, columns, count, arena, error);
+        }
+        columns[0].is_json = false;
+        columns[0].value = json;
+        return arena->failed ? STATUS_NO_MEMORY : STATUS_OK;
+    }
+    if (count == 1 && columns[0].fallback == KEY_NEEDS_OBJECT) {
+        return error_set(error, STATUS_VALIDATION, "its key is not a JSON object");
     }
     if (count > 1) {
         return error_set(error, STATUS_VALIDATION,

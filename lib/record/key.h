@@ -14,12 +14,20 @@
 #include "base/status.h"
 
 struct record_key {
-    struct bytes text;  /* the partition key; empty: the record has none */
+    struct bytes text;  /* the key's bytes, or the partition key; empty: the record has none */
     bool is_substitute; /* it only stands for a key of Kafka that is binary or too long */
 };
 
+/* How the only column is read from a key that does not name it. */
+enum key_fallback {
+    KEY_TAKES_SCALAR, /* it takes a key that is not a JSON object */
+    KEY_TAKES_WHOLE,  /* it also takes the text of an object that lacks it, and Struct{id=a} */
+    KEY_NEEDS_OBJECT, /* such a key is refused */
+};
+
 struct key_column {
-    struct bytes name;  /* given by the caller */
+    struct bytes name; /* given by the caller, like `fallback` */
+    enum key_fallback fallback;
     struct bytes value; /* borrowed from the key */
     bool is_json;       /* else `value` is the whole key, as plain text */
 };

@@ -137,6 +137,8 @@ static enum status take_special(const struct program *program, struct spec *out,
     out->rotation = (enum spec_rotation)rotation;
     out->unpack = (enum spec_unpack)unpack;
     out->no_create |= values_text(&(struct values){.program = program}, "--no-create") != NULL;
+    out->details = (out->details || args_given(&program->args, "--details", 0) != NULL) &&
+                   args_given(&program->args, "--no-details", 0) == NULL;
     out->no_ids |= given->no_ids;
     out->envelopes |= given->envelopes;
     out->backup_all |= given->backup_all;
@@ -169,6 +171,7 @@ static enum status take_texts(const struct program *program, struct spec *out, s
         {values_text(&values, "--into"), "--into", out->into, sizeof(out->into)},
         {values_text(&values, "--unique-keys"), "--unique-keys", out->unique_keys,
          sizeof(out->unique_keys)},
+        {values_text(&values, "--metadata"), "--metadata", out->metadata, sizeof(out->metadata)},
         {values_text(&values, "--partition-by"), "--partition-by", out->partition_by,
          sizeof(out->partition_by)},
         {given->table_columns, "--table-columns", out->table_columns, sizeof(out->table_columns)},

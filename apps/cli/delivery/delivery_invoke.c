@@ -29,6 +29,8 @@ static void reject_others(struct values *values, const struct spec *spec)
                                             "--backup-all",
                                             "--error-prefix",
                                             "--time-zone",
+                                            "--details",
+                                            "--no-details",
                                             NULL};
     const struct args *args = &values->program->args;
     for (size_t i = 0; i < args->given_count; i++) {

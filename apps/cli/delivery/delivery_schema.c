@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/json_reader.h"
 #include "base/text.h"
+#include "lib/delivery/spec/metadata.h"
 #include "lib/gzip/gzip.h"
 #include "lib/record/change.h"
 #include "lib/record/columns.h"
@@ -169,6 +170,8 @@ struct sample {
     const char *stream;
     const char *unique_keys, *partition_by; /* as in struct evolve_sample */
     struct bytes adopted;                   /* ditto */
+    struct metadata_columns metadata;
+    struct metadata_values values; /* of the present record */
     enum input_format format;
     uint8_t delimiter;
     bool has_keys;       /* deletions are applied, so their marker is no column */
@@ -191,7 +194,14 @@ static enum status sample_object(void *context, struct bytes object)
         (sample->has_keys || sample->format == INPUT_DEBEZIUM) && change_is_deletion(object);
     sample->bytes += object.size;
     sample->has_debezium |= debezium_is_event(object);
-    return is_skipped ? STATUS_OK : infer_add(sample->infer, object);
+    if (is_skipped || sample->metadata.count == 0) {
+        return is_skipped ? STATUS_OK : infer_add(sample->infer, object);
+    }
+    AUTO(buf_release) struct buf extended = {0};
+    enum status status = metadata_add(&sample->metadata, &sample->values, object, &extended, NULL);
+    return status == STATUS_NO_MEMORY
+               ? status
+               : infer_add(sample->infer, status == STATUS_OK ? buf_bytes(&extended) : object);
 }
 
 static enum status count_unreadable(void *context, struct bytes part, const char *why)
@@ -238,8 +248,8 @@ static enum weir_status sample_shard(const struct program *program, uint32_t sha
             ? 0
             : sample->bytes + (sample->bytes_max - sample->bytes + shards - 1) / shards;
     struct weir_reader *reader = NULL;
-    enum weir_status status = weir_reader_open(program->client, sample->stream, shard,
-                                               &sample->from, program->timeout_ms, &reader, error);
+    enum weir_status status = weir_reader_open_detailed(
+        program->client, sample->stream, shard, &sample->from, program->timeout_ms, &reader, error);
     for (bool more = true;
          status == WEIR_OK && more && sample_has_room(sample, until, until_bytes);) {
         struct weir_records *records = NULL;
@@ -249,6 +259,9 @@ static enum weir_status sample_shard(const struct program *program, uint32_t sha
              status == WEIR_OK && i < records->count && sample_has_room(sample, until, until_bytes);
              i++) {
             const struct weir_read_record *record = &records->records[i];
+            const struct weir_record_details *details = weir_records_details(records, i);
+            sample->values.details = details != NULL ? *details : (struct weir_record_details){0};
+            sample->values.key = details_key(&sample->values.details);
             sample_record(sample, bytes_of(record->data, record->data_size));
         }
         weir_records_free(records);
@@ -410,6 +423,10 @@ enum status delivery_infer_columns(const struct program *program, struct spec *s
                                            .partition_by = spec->partition_by};
     enum status status =
         spec_keeps_objects(spec) ? stated_by_sql(&request, &adopted, error) : STATUS_OK;
+    status = status == STATUS_OK ? metadata_parse(spec->metadata, &sample.metadata, error) : status;
+    if (status == STATUS_OK && metadata_state_types(&sample.metadata, &adopted) != STATUS_OK) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
     sample.adopted = buf_bytes(&adopted);
     status = status == STATUS_OK ? infer_from_stream(program, &sample, &text, error) : status;
     if (status != STATUS_OK) {

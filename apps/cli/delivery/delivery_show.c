@@ -264,6 +264,9 @@ static void print_objects(const struct weir_definition *row, const struct view *
         (void)printf("  table       %s%s%s\n", spec->table,
                      spec->unique_keys[0] != '\0' ? ", by the keys " : "", spec->unique_keys);
     }
+    if (spec->metadata[0] != '\0') {
+        (void)printf("  metadata    %s\n", spec->metadata);
+    }
     if (spec->table[0] == '\0' || spec->prefix[0] != '\0') {
         (void)printf("  prefix      %s\n", spec->prefix);
     }

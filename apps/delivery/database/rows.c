@@ -7,6 +7,7 @@
 
 #include "apps/delivery/database/time_array.h"
 #include "apps/delivery/record/convert.h"
+#include "apps/delivery/record/tombstone.h"
 #include "base/array.h"
 #include "base/cleanup.h"
 #include "base/date.h"
@@ -488,6 +489,24 @@ static enum status add_cells(const struct columns *columns, const struct row *ro
     return status;
 }
 
+/* Whether the table's key column can hold the text of the deletion (tombstone_is_verbatim()). */
+static bool holds_verbatim_key(const struct columns *columns, const struct rows *rows,
+                               const struct row *row)
+{
+    enum { LENGTH_HEADER = 4 }; /* the modifier of varchar(10) is 14 */
+    for (size_t i = 0; rows->table != NULL && rows->is_key != NULL && i < columns->count; i++) {
+        const struct pg_type type = rows->table[i].type;
+        const struct bytes text = row->cells[i].text;
+        if (rows->is_key[i]) {
+            return (type.oid == OID_TEXT || type.oid == OID_VARCHAR || type.oid == OID_BPCHAR) &&
+                   text.size > 0 && memchr(text.data, 0, text.size) == NULL &&
+                   (type.modifier < 0 ||
+                    (int64_t)utf8_length(text) + LENGTH_HEADER <= type.modifier);
+        }
+    }
+    return true;
+}
+
 /* Any number of objects, one after another. */
 static enum status add_objects(struct row_reader *reader, struct bytes record,
                                const struct item *item, struct buf *scratch, struct rows *rows,
@@ -500,7 +519,12 @@ static enum status add_objects(struct row_reader *reader, struct bytes record,
         status = row_read(reader, &record, &row, &error);
         status = status == STATUS_OK ? check_values(reader->columns, rows->table, row.cells, &error)
                                      : status;
-        if (status == STATUS_OK) {
+        bool is_unfit = status == STATUS_OK
+                            ? row.is_deletion && !holds_verbatim_key(reader->columns, rows, &row)
+                            : status == STATUS_VALIDATION;
+        if (is_unfit && tombstone_is_verbatim(row.source)) {
+            status = STATUS_OK;
+        } else if (status == STATUS_OK) {
             status = add_cells(reader->columns, &row, scratch, rows);
             status = status == STATUS_OK ? end_row(rows, &row, item) : status;
         } else if (status == STATUS_INVALID || status == STATUS_VALIDATION) {

@@ -111,6 +111,11 @@ static enum status write_body(const struct parcel *parcel, const char *id,
             write_metadata(parcel, item, bytes_of_string(document), next_partition_key(&keys),
                            &json);
         }
+        if (parcel->spec->details) {
+            struct metadata_values values;
+            bool is_known = origin_read(origin_of(parcel->group->origins, item), &values);
+            details_write(is_known ? &values.details : NULL, &json);
+        }
         json_object_end(&json);
     }
     json_array_end(&json);

@@ -4,6 +4,7 @@
 #include "apps/delivery/iceberg/manifest.h"
 #include "apps/delivery/parquet/words.h"
 #include "apps/delivery/record/convert.h"
+#include "apps/delivery/record/tombstone.h"
 #include "base/array.h"
 #include "base/check.h"
 #include "base/cleanup.h"
@@ -219,6 +220,9 @@ static enum status apply_row(struct filing *f, const struct row *row, enum statu
         status = add_change(f, row);
     }
     if (status == STATUS_INVALID || status == STATUS_VALIDATION) {
+        if (tombstone_is_verbatim(row->source)) {
+            return STATUS_OK;
+        }
         f->out->rejected++;
         return convert_fail(row->source, arrival_ms, status, f->why.text, &f->out->failed);
     }

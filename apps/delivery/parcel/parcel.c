@@ -153,6 +153,9 @@ void parcel_event_record(const struct parcel *parcel, struct parcel_reader *read
     out->partition_key = reader_take(&reader->keys, reader_u32(&reader->keys));
     out->arrival_ms = item->arrival_ms;
     out->sub_sequence = item->sub_sequence;
+    reader->origin = origin_of(parcel->group->origins, item);
+    out->shows_details = parcel->spec->details;
+    out->details = origin_read(reader->origin, &reader->values) ? &reader->values.details : NULL;
     out->id = parcel->documents != NULL ? parcel->documents[item->index] : NULL;
     if (out->id == NULL) {
         char name[PARCEL_DOCUMENT_BYTES];

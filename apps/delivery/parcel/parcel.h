@@ -1,7 +1,7 @@
 /* Records on their way to a target that takes records, and not objects. */
 #pragma once
 
-#include "apps/delivery/record/bundle.h"
+#include "apps/delivery/record/origin.h"
 #include "base/arena.h"
 #include "lib/delivery/event/event.h"
 #include "lib/delivery/name/name.h"
@@ -108,6 +108,8 @@ void document_name(const struct parcel *parcel, size_t at, uint32_t *part,
 struct parcel_reader {
     struct group_reader records;
     struct reader keys;
+    struct bytes origin; /* of the last record */
+    struct metadata_values values;
     char id[PARCEL_DOCUMENT_BYTES + 32];
 };
 struct parcel_reader parcel_reader_of(const struct parcel *parcel);

@@ -192,6 +192,7 @@ void bundle_release(struct bundle *b)
 {
     buf_release(&b->inherited);
     buf_release(&b->schemas);
+    buf_release(&b->origins);
     for (size_t i = 0; i < b->count; i++) {
         free((void *)(uintptr_t)b->groups[i].id.data);
         free(b->groups[i].items);

@@ -22,9 +22,9 @@ struct item {
     uint64_t index;      /* recovery generation << 48 | offset in its shard */
     uint64_t arrival_ms; /* Unix */
     uint32_t sub_sequence;
-    uint32_t size : 26;     /* of its data */
-    uint32_t behind : 7;    /* of the delimiter that follows */
-    uint32_t lacks_key : 1; /* it is a tombstone whose partition key only stands for Kafka's key */
+    uint32_t origin_at;  /* 1 + where its details are in bundle.origins; 0: it has none */
+    uint32_t size : 26;  /* of its data */
+    uint32_t behind : 7; /* of the delimiter that follows */
 };
 
 /* Records that go into one object. */
@@ -40,6 +40,7 @@ struct group {
     bool has_function_failures; /* errors that another call of the function may not repeat */
     struct buf partition_keys;  /* for a function: each record's, behind its size as u32 */
     struct bytes schemas;       /* the bundle's, once that is complete */
+    struct bytes origins;       /* ditto, and while the group passes through a function */
     bool has_digest;
     uint8_t digest[SHA256_BYTES]; /* of `id` and its records, for the name of its object */
 };
@@ -53,6 +54,7 @@ struct bundle {
     uint64_t data_bytes;     /* of the records in all groups */
     struct buf inherited;    /* for the first group that gets a record */
     struct buf schemas;      /* that the records have stated: debezium_options.schemas */
+    struct buf origins;      /* the records' details, if the definition uses them: origin.h */
     uint64_t filtered;       /* records that a filter or the function has left out */
     struct item last;        /* of the data or errors that were added */
     bool has_last;

@@ -48,6 +48,9 @@ enum status failure_write(const struct failure *failure, struct buf *out)
     } else {
         write_delivery(failure, &json);
     }
+    if (failure->origin.size > 0) {
+        json_base64(&json, "recordDetails", failure->origin);
+    }
     json_object_end(&json);
     json_line_end(&json);
     *out = json.out;
@@ -90,6 +93,9 @@ static bool read_member(struct json_reader *json, struct bytes name, struct fail
     struct json_decimal number;
     if (is_named(name, "rawData")) {
         return decode(json, &out->record);
+    }
+    if (is_named(name, "recordDetails")) {
+        return decode(json, &out->origin);
     }
     if (is_named(name, "errorCode") || is_named(name, "lastErrorCode")) {
         return read_text(json, &out->code);

@@ -23,6 +23,7 @@ struct failure {
     const char *document,
         *index; /* of FAILED_SEARCH; of FAILED_FUNCTION, `document` is the eventID */
     struct bytes partition_key; /* of FAILED_FUNCTION */
+    struct bytes origin;        /* the record's details, as in origin.h; may be empty */
     const char *function;       /* of FAILED_PROCESSING; NULL: none was asked */
 };
 

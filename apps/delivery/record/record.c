@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "apps/delivery/record/failure.h"
+#include "apps/delivery/record/origin.h"
 #include "apps/delivery/record/route.h"
 #include "apps/delivery/record/tombstone.h"
 #include "apps/delivery/record/unpack.h"
@@ -21,6 +22,7 @@ struct arrival {
     const struct columns *columns;
     const struct item *item;
     struct bytes partition_key;
+    struct record_key key;
     const struct record_keys *keys;
     struct bundle *bundle;
 };
@@ -37,6 +39,7 @@ enum status record_fail(struct bytes data, const struct item *item, const char *
                                     .attempts = 1,
                                     .arrival_ms = item->arrival_ms,
                                     .ended_ms = item->arrival_ms,
+                                    .origin = origin_of(buf_bytes(&bundle->origins), item),
                                     .function = function};
     enum status status = group == NULL ? STATUS_NO_MEMORY : failure_write(&failure, &line);
     if (status == STATUS_OK) {
@@ -199,18 +202,43 @@ static enum status add_values(const struct arrival *a, struct bytes data)
     return status;
 }
 
-static enum status add_one(const struct arrival *a, struct bytes data)
+static enum status add_row(const struct arrival *a, struct bytes data)
 {
     const struct spec *spec = a->spec;
-    if (spec->function[0] != '\0' && a->keys == NULL) {
-        return add_passing(a, data);
-    }
     bool reads_json = false;
     for (size_t i = 0; i < spec->key_count; i++) {
         reads_json = reads_json || spec->routes || spec->keys[i].path[0] != '\0';
     }
     bool is_evaluated = spec->has_expressions && a->keys != NULL; /* jq has read it as one value */
     return reads_json && !is_evaluated ? add_values(a, data) : add_sorted(a, data);
+}
+
+/* A redriven row has no origin if its destination has refused it, but then it has its columns. */
+static enum status add_with_metadata(const struct arrival *a, struct bytes data)
+{
+    AUTO(buf_release) struct buf extended = {0};
+    struct metadata_columns columns;
+    struct metadata_values values;
+    struct error why;
+    if (!origin_read(origin_of(buf_bytes(&a->bundle->origins), a->item), &values)) {
+        return add_row(a, data);
+    }
+    values.arrival_ms = a->item->arrival_ms;
+    enum status status = metadata_parse(a->spec->metadata, &columns, NULL);
+    status = status == STATUS_OK ? metadata_add(&columns, &values, data, &extended, &why) : status;
+    if (status == STATUS_VALIDATION) {
+        return fail(a, data, "DataFormatConversion.MalformedData", why.text);
+    }
+    return status == STATUS_OK ? add_row(a, extended.size > 0 ? buf_bytes(&extended) : data)
+                               : status;
+}
+
+static enum status add_one(const struct arrival *a, struct bytes data)
+{
+    if (a->spec->function[0] != '\0' && a->keys == NULL) {
+        return add_passing(a, data);
+    }
+    return a->spec->metadata[0] != '\0' ? add_with_metadata(a, data) : add_row(a, data);
 }
 
 /* ---- taken apart ---- */
@@ -338,28 +366,59 @@ static enum status unpack(const struct arrival *a, struct bytes data)
     return status;
 }
 
+/* Two deletions for one tombstone stay one record, which counts once. But a function expects one object
+ * in each record. */
 static enum status add_tombstone(const struct arrival *a, struct bytes data)
 {
     AUTO(json_release) struct json json = {.compact = true};
     struct error why;
-    const struct record_key key = {a->partition_key, a->item->lacks_key};
-    enum status status = tombstone_write(a->spec, key, &json, &why);
-    if (status == STATUS_VALIDATION) {
-        return fail(a, data, "DataFormatConversion.MalformedData", why.text);
+    if (bytes_equal(a->key.text, a->partition_key) &&
+        tombstone_write_verbatim(a->spec, a->key, &json)) {
+        json.needs_comma = false;
     }
-    return status == STATUS_OK ? add_one(a, buf_bytes(&json.out)) : status;
+    size_t verbatim_size = json.out.size, added = 0;
+    enum status written = tombstone_write(a->spec, a->key, &json, &why), status = STATUS_OK;
+    if (written != STATUS_OK && written != STATUS_VALIDATION) {
+        return written;
+    }
+    if (verbatim_size > 0 && (written != STATUS_OK || a->spec->function[0] != '\0')) {
+        added = verbatim_size;
+        status = add_one(a, bytes_of(json.out.data, added));
+    }
+    if (status != STATUS_OK) {
+        return status;
+    }
+    return written == STATUS_OK ? add_one(a, bytes_of(json.out.data + added, json.out.size - added))
+                                : fail(a, data, "DataFormatConversion.MalformedData", why.text);
 }
 
-enum status record_add(const struct spec *spec, const struct columns *columns, struct bytes data,
-                       struct bytes partition_key, const struct item *item, struct bundle *bundle)
+struct source_record source_record_of(const struct weir_read_record *record,
+                                      const struct weir_record_details *details)
 {
+    const struct bytes partition_key = bytes_of(record->key, record->key_size);
+    return (struct source_record){.data = bytes_of(record->data, record->data_size),
+                                  .partition_key = partition_key,
+                                  .key.text =
+                                      details != NULL ? details_key(details) : partition_key,
+                                  .details = details};
+}
+
+enum status record_add(const struct spec *spec, const struct columns *columns,
+                       const struct source_record *record, const struct item *place,
+                       struct bundle *bundle)
+{
+    const struct bytes data = record->data;
+    struct item own = *place, *item = &own;
     const struct arrival a = {.spec = spec,
                               .columns = columns,
                               .item = item,
-                              .partition_key = partition_key,
+                              .partition_key = record->partition_key,
+                              .key = record->key,
                               .bundle = bundle};
-    enum status status = STATUS_OK;
-    if (spec->backup_all) {
+    enum status status = spec_uses_details(spec) && record->details != NULL
+                             ? origin_keep(record->details, record->key.text, bundle, item)
+                             : STATUS_OK;
+    if (status == STATUS_OK && spec->backup_all) {
         /* A delimiter between gzip members would hide all but the first from readers. */
         struct bytes behind =
             spec->unpack == SPEC_UNPACK_NOTHING ? delimiter_behind(spec, data) : bytes_of("", 0);

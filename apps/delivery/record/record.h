@@ -3,7 +3,10 @@
  * same record always gives the same bytes. */
 #pragma once
 
+#include <weir/details.h>
+
 #include "apps/delivery/record/bundle.h"
+#include "lib/record/key.h"
 
 struct columns;
 
@@ -13,13 +16,25 @@ struct record_keys {
     size_t count;
 };
 
+/* A record of the source. Everything is borrowed. */
+struct source_record {
+    struct bytes data;
+    struct bytes partition_key; /* as it was put, for a function's event */
+    struct record_key key;      /* for tombstones and metadata columns */
+    /* NULL: the broker is of release 1.2, or the item has an origin (origin.h) already. */
+    const struct weir_record_details *details;
+};
+
+/* `details` may be NULL. */
+struct source_record source_record_of(const struct weir_read_record *record,
+                                      const struct weir_record_details *details);
+
 /* A record as it comes. When the definition has a function or expressions, it waits for them among
- * GROUP_PASSING. `partition_key` is the one that it was put with, for the function's event; `item`
- * says where it comes from. `columns` are those of spec_columns(); only CSV input reads them.
+ * GROUP_PASSING. `place` says where it comes from. `columns` are those of spec_columns(); only CSV input reads them.
  * NO_MEMORY: part of it may be in. */
 NODISCARD enum status record_add(const struct spec *spec, const struct columns *columns,
-                                 struct bytes data, struct bytes partition_key,
-                                 const struct item *item, struct bundle *bundle);
+                                 const struct source_record *record, const struct item *place,
+                                 struct bundle *bundle);
 
 /* What the function has made of a record, and the keys that it gave to it. Ditto. */
 NODISCARD enum status record_add_passed(const struct spec *spec, struct bytes data,

@@ -1,9 +1,15 @@
 #include "apps/delivery/record/tombstone.h"
 
+#include <string.h>
+
 #include "base/cleanup.h"
+#include "base/text.h"
+#include "lib/delivery/spec/metadata.h"
 #include "lib/record/change.h"
 #include "lib/record/debezium.h"
 #include "lib/record/scan.h"
+
+#define VERBATIM_MARK "__verbatim_key"
 
 static bool is_one_object(struct bytes text)
 {
@@ -30,18 +36,29 @@ static struct bytes without_quotes(struct bytes name)
     return is_quoted ? bytes_of(name.data + 1, name.size - 2) : name;
 }
 
+/* The unique keys that no metadata column fills. Returns their count. */
+static size_t list_key_columns(const struct spec *spec, struct key_column out[SPEC_UNIQUE_KEYS_MAX])
+{
+    struct bytes names[SPEC_UNIQUE_KEYS_MAX];
+    struct metadata_columns metadata;
+    size_t count = 0, total = spec_unique_keys(spec, names);
+    status_ignore(metadata_parse(spec->metadata, &metadata, NULL), "spec_check() has parsed it");
+    for (size_t i = 0; i < total; i++) {
+        if (metadata_find(&metadata, without_quotes(names[i])) == NULL) {
+            out[count++] = (struct key_column){.name = without_quotes(names[i])};
+        }
+    }
+    return count;
+}
+
 enum status tombstone_write(const struct spec *spec, struct record_key key, struct json *out,
                             struct error *error)
 {
     AUTO(arena_release) struct arena arena = {0};
-    struct bytes names[SPEC_UNIQUE_KEYS_MAX];
     struct key_column columns[SPEC_UNIQUE_KEYS_MAX];
     struct error why;
-    size_t count = spec_unique_keys(spec, names);
-    for (size_t i = 0; i < count; i++) {
-        columns[i].name = without_quotes(names[i]);
-    }
-    enum status status = record_key_read(key, columns, count, &arena, &why);
+    size_t count = list_key_columns(spec, columns);
+    enum status status = count > 0 ? record_key_read(key, columns, count, &arena, &why) : STATUS_OK;
     if (status == STATUS_VALIDATION) {
         return error_set(error, status,
                          "An empty or null record cannot delete a row, because %.170s. Send the "
@@ -52,4 +69,30 @@ enum status tombstone_write(const struct spec *spec, struct record_key key, stru
         record_key_write_deletion(columns, count, out);
     }
     return out->failed ? STATUS_NO_MEMORY : status;
+}
+
+bool tombstone_write_verbatim(const struct spec *spec, struct record_key key, struct json *out)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    struct key_column columns[SPEC_UNIQUE_KEYS_MAX];
+    if (strchr(spec->unique_keys, ',') != NULL || list_key_columns(spec, columns) != 1 ||
+        key.is_substitute || key.text.size == 0 || !utf8_is_valid(key.text) ||
+        is_one_object(key.text) ||
+        (record_key_read(key, columns, 1, &arena, NULL) == STATUS_OK && !columns[0].is_json)) {
+        return false;
+    }
+    json_object_begin(out, NULL);
+    json_key(out, columns[0].name);
+    json_text(out, NULL, key.text);
+    json_bool(out, CHANGE_DELETED, true);
+    json_bool(out, VERBATIM_MARK, true);
+    json_object_end(out);
+    return true;
+}
+
+bool tombstone_is_verbatim(struct bytes row)
+{
+    static const char end[] = "\"" CHANGE_DELETED "\":true,\"" VERBATIM_MARK "\":true";
+    return row.size > 0 && memmem(row.data, row.size, end, strlen(end)) != NULL &&
+           change_is_deletion(row);
 }

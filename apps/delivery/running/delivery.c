@@ -184,8 +184,8 @@ void delivery_open(struct delivery *delivery, uint64_t now_ms)
                                              .stopped = on_consumer_stopped};
     delivery->restarts = cluster_controller_restarts(delivery->worker->client->cluster);
     struct weir_error error = {0};
-    if (weir_consumer_open(delivery->worker->client, &options, &processor, CALL_MS,
-                           &delivery->consumer, &error) == WEIR_OK) {
+    if (weir_consumer_open_detailed(delivery->worker->client, &options, &processor, CALL_MS,
+                                    &delivery->consumer, &error) == WEIR_OK) {
         delivery_block(delivery, "");
     } else {
         delivery->consumer = NULL;

@@ -341,14 +341,16 @@ static bool needs_other_prefix(struct lane *lane, uint64_t arrival_ms)
             prefix_separates(spec->backup_prefix, plan->zone, lane->first_arrival_ms, arrival_ms));
 }
 
-/* The window itself counts records by their compressed size. */
+/* The window itself counts only the data of records, by its compressed size. */
 static bool is_full_when_unpacked(const struct lane *lane)
 {
-    return lane->open_plan->spec.unpack != SPEC_UNPACK_NOTHING &&
-           lane->open.data_bytes >= lane->window.limits.bytes;
+    return lane->open.origins.size >= max_u64(lane->window.limits.bytes, SPEC_SIZE_DEFAULT) ||
+           (lane->open_plan->spec.unpack != SPEC_UNPACK_NOTHING &&
+            lane->open.data_bytes >= lane->window.limits.bytes);
 }
 
-/* In a stream that is no Kafka topic, "sha256:..." is a key like any other, such as an image's digest. */
+/* A broker of release 1.2 sends no details, and only a substitute for a key that is binary or long.
+ * In a stream that is no Kafka topic, "sha256:..." is a key like any other, such as an image's digest. */
 static bool is_tombstone_without_key(const struct lane *lane, const struct weir_read_record *record)
 {
     if (!record_key_may_be_substitute(bytes_of(record->key, record->key_size)) ||
@@ -366,7 +368,8 @@ static bool is_tombstone_without_key(const struct lane *lane, const struct weir_
 
 /* Called with the lock, which window_step() was called with, too: the window's version is the plan's.
  */
-static void add_record(struct lane *lane, const struct weir_read_record *record)
+static void add_record(struct lane *lane, const struct weir_read_record *record,
+                       const struct weir_record_details *details)
 {
     uint64_t before = lane->open.bytes;
     if (lane->open_plan == NULL) {
@@ -384,11 +387,17 @@ static void add_record(struct lane *lane, const struct weir_read_record *record)
     const struct item item = {.index = (uint64_t)record->position.generation << GENERATION_SHIFT |
                                        record->position.offset,
                               .arrival_ms = record->position.arrival_ms,
-                              .sub_sequence = record->sub_sequence,
-                              .lacks_key = is_tombstone_without_key(lane, record)};
-    enum status status = record_add(&lane->open_plan->spec, &lane->open_plan->columns,
-                                    bytes_of(record->data, record->data_size),
-                                    bytes_of(record->key, record->key_size), &item, &lane->open);
+                              .sub_sequence = record->sub_sequence};
+    const struct plan *plan = lane->open_plan;
+    struct source_record source = source_record_of(record, details);
+    source.key.is_substitute = details == NULL && is_tombstone_without_key(lane, record);
+    enum status status =
+        details == NULL && spec_uses_details(&plan->spec)
+            ? record_fail(source.data, &item, "Delivery.DetailsUnavailable",
+                          "A broker of release 1.2 has sent the record without its details. Finish "
+                          "the upgrade, and rewind the delivery",
+                          NULL, &lane->open)
+            : record_add(&plan->spec, &plan->columns, &source, &item, &lane->open);
     /* Another worker, or the next life of this one, begins at the checkpoint again. */
     CHECK(status == STATUS_OK);
     if (lane->open.bytes > before) {
@@ -408,7 +417,8 @@ static uint64_t latest_ms_of(const struct spec *spec, uint64_t arrival_ms)
 }
 
 /* False: the shard is somebody else's. */
-static bool take_record(struct lane *lane, const struct weir_read_record *record)
+static bool take_record(struct lane *lane, const struct weir_read_record *record,
+                        const struct weir_record_details *details)
 {
     struct window_input input = {.type = WINDOW_RECORD,
                                  .at = {record->position.offset + (record->aggregated ? 0 : 1),
@@ -428,7 +438,7 @@ static bool take_record(struct lane *lane, const struct weir_read_record *record
     }
     bool is_ours = !atomic_load(&lane->stop);
     if (is_ours) {
-        add_record(lane, record);
+        add_record(lane, record, details);
     }
     return is_ours;
 }
@@ -438,7 +448,9 @@ void lane_take(struct lane *lane, const struct weir_delivery *records)
     struct delivery *delivery = lane->delivery;
     uint64_t count = 0, bytes = 0;
     (void)pthread_mutex_lock(&lane->lock);
-    for (; count < records->count && take_record(lane, &records->records[count]); count++) {
+    for (; count < records->count &&
+           take_record(lane, &records->records[count], weir_lease_details(lane->lease, count));
+         count++) {
         bytes += records->records[count].data_size;
     }
     atomic_fetch_add(&delivery->worker->records, count);

@@ -58,7 +58,8 @@ enum status progress_refuse_invoked(const struct sending *s, struct progress *p,
                                         .arrival_ms = record.arrival_ms,
                                         .ended_ms = record.arrival_ms,
                                         .document = record.id,
-                                        .partition_key = record.partition_key};
+                                        .partition_key = record.partition_key,
+                                        .origin = reader.origin};
         if (failure_write(&failure, &p->receipt.failed) != STATUS_OK) {
             return STATUS_NO_MEMORY;
         }

@@ -280,6 +280,7 @@ bool transfer_pass(struct transfer *t, const struct spec *spec, size_t *first)
             struct passing passing = {.s = {.transfer = t, .sink = t->sink, .plan = t->plan},
                                       .spec = spec,
                                       .group = *group};
+            passing.group.origins = buf_bytes(&t->bundle->origins);
             return pass_group(&passing, first);
         }
     }

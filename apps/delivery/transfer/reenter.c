@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "apps/delivery/format/format.h"
+#include "apps/delivery/record/origin.h"
 #include "apps/delivery/record/record.h"
 #include "apps/delivery/record/route.h"
 #include "apps/delivery/transfer/transfer.h"
@@ -81,8 +82,13 @@ static enum status enter(const struct entering *e, enum stage stage, struct byte
         e->spec->unpack = wanted;
         record = buf_bytes(&packed);
     }
-    return record_add(e->spec, &e->transfer->plan->columns, record, partition_key, item,
-                      e->transfer->bundle);
+    struct bundle *bundle = e->transfer->bundle;
+    struct metadata_values origin;
+    bool has_origin = origin_read(origin_of(buf_bytes(&bundle->origins), item), &origin);
+    const struct source_record source = {.data = record,
+                                         .partition_key = partition_key,
+                                         .key.text = has_origin ? origin.key : partition_key};
+    return record_add(e->spec, &e->transfer->plan->columns, &source, item, bundle);
 }
 
 static enum status keep_error(struct bundle *bundle, struct bytes line, const struct item *item)
@@ -102,8 +108,11 @@ static enum status enter_error(const struct entering *e, struct bytes line, cons
     if (!failure_read(line, &arena, &failure)) {
         return STATUS_NO_MEMORY; /* it is a line of our own, or has been read before */
     }
-    return enter(e, stage_of(e->from->spec, failure.code), failure.record, failure.partition_key,
-                 item);
+    struct item restored = *item;
+    enum status status = origin_restore(failure.origin, e->transfer->bundle, &restored);
+    return status == STATUS_OK ? enter(e, stage_of(e->from->spec, failure.code), failure.record,
+                                       failure.partition_key, &restored)
+                               : status;
 }
 
 static enum status enter_source(const struct entering *e, struct bytes record,
@@ -198,8 +207,11 @@ bool transfer_reenter(struct transfer *t, const struct reentry *from)
     AUTO(free_pointer) struct spec *spec = malloc(sizeof(*spec));
     struct entering e = {
         .transfer = t, .from = from, .spec = spec, .keeps_errors = would_reorder_changes(t, from)};
-    const struct buf *schemas = &from->bundle->schemas;
+    const struct buf *schemas = &from->bundle->schemas, *origins = &from->bundle->origins;
+    t->bundle->origins.size = 0;
     if (spec == NULL ||
+        (origins->size > 0 &&
+         buf_append(&t->bundle->origins, origins->data, origins->size) != STATUS_OK) ||
         (schemas->size > 0 && t->plan->spec.function[0] == '\0' &&
          buf_append(&t->bundle->schemas, schemas->data, schemas->size) != STATUS_OK)) {
         (void)snprintf(t->trouble, sizeof(t->trouble), "out of memory");

@@ -485,6 +485,7 @@ bool transfer_send(struct transfer *t)
         digest_groups(t);
         for (size_t i = 0; i < t->group_count; i++) {
             t->bundle->groups[i].schemas = buf_bytes(&t->bundle->schemas);
+            t->bundle->groups[i].origins = buf_bytes(&t->bundle->origins);
         }
     }
     while (send_part(t)) {

@@ -8,6 +8,7 @@
 #include "base/hex.h"
 #include "base/text.h"
 #include "lib/aws/message_attribute.h"
+#include "lib/record/details.h"
 
 static void begin_event(struct lambda_event *event)
 {
@@ -89,6 +90,9 @@ bool event_add_record(struct lambda_event *event, const struct event_record *rec
     if (!event->is_metadata) {
         json_base64(json, "data", record->data);
         json_object_end(json);
+    }
+    if (record->shows_details) {
+        details_write(record->details, json);
     }
     return end_record(event, before);
 }

@@ -1,6 +1,7 @@
 /* What AWS Lambda's event source mappings send to a function, and how they read its response. Pure. */
 #pragma once
 
+#include <weir/details.h>
 #include <weir/queue.h>
 
 #include "base/json.h"
@@ -22,6 +23,8 @@ struct event_record {
     struct bytes data, partition_key;
     uint64_t arrival_ms;
     uint32_t sub_sequence;
+    bool shows_details;
+    const struct weir_record_details *details; /* NULL: they are not known */
 };
 
 /* The part of such an ID that identifies the record in a response. */

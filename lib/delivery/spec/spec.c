@@ -7,6 +7,7 @@
 #include "base/stream_name.h"
 #include "lib/delivery/spec/expression.h"
 #include "lib/delivery/spec/fields.h"
+#include "lib/delivery/spec/metadata.h"
 #include "lib/delivery/spec/path.h"
 #include "lib/record/change.h"
 #include "lib/record/columns.h"
@@ -100,6 +101,8 @@ static const struct field fields[] = {
     CHOICE("unpack", unpack, unpack_words),
     CHOICE("input_format", input, input_format_names),
     TEXT(input_delimiter),
+    TEXT(metadata),
+    FLAG(details),
     FLAG(invokes),
     FLAG(from_queue),
     NUMBER(batch),
@@ -239,6 +242,20 @@ static enum status check_invoking(const struct spec *spec, struct error *error)
                            "a retry limit needs a backup for the records that fail");
 }
 
+static enum status check_details(const struct spec *spec, struct error *error)
+{
+    struct metadata_columns columns;
+    if (spec->details && (spec->from_queue || (!spec->invokes && spec->function[0] == '\0'))) {
+        return error_set(error, STATUS_INVALID,
+                         "--details needs a stream, and --invoke or --through; --metadata makes "
+                         "columns of the details");
+    }
+    if (spec->invokes && spec->metadata[0] != '\0') {
+        return error_set(error, STATUS_INVALID, "a function takes --details, not --metadata");
+    }
+    return metadata_parse(spec->metadata, &columns, error);
+}
+
 static enum status check_splitting(const struct spec *spec, struct error *error)
 {
     const char *wrong =
@@ -314,6 +331,7 @@ enum status spec_check(const struct spec *spec, struct error *error)
     }
     enum status status = check_invoking(spec, error);
     status = status == STATUS_OK ? check_unique_keys(spec, error) : status;
+    status = status == STATUS_OK ? check_details(spec, error) : status;
     return status == STATUS_OK ? check_prefixes(spec, error) : status;
 }
 

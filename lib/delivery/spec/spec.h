@@ -172,7 +172,9 @@ struct spec {
 
     enum spec_unpack unpack;
     enum input_format input; /* unpacked records become JSON objects, instead of being split */
-    char input_delimiter[2]; /* of CSV; "": as in struct input_options */
+    char metadata[SPEC_TEXT_BYTES]; /* columns from the records' details: metadata.h */
+    bool details;                   /* a function's event has each record's details */
+    char input_delimiter[2];        /* of CSV; "": as in struct input_options */
     char function[SPEC_NAME_BYTES]; /* a target: the records pass through it */
     uint64_t function_tries;        /* 0: for ever */
     uint64_t function_bytes;        /* of a call; 0: 1 MiB */
@@ -212,6 +214,11 @@ NODISCARD enum status spec_columns(const struct spec *spec, struct columns *out,
 void spec_write(const struct spec *spec, struct json *json);
 /* Parses and checks. INVALID with a sentence; NO_MEMORY. */
 NODISCARD enum status spec_parse(struct bytes body, struct spec *out, struct error *error);
+
+static inline bool spec_uses_details(const struct spec *spec)
+{
+    return spec->details || spec->metadata[0] != '\0';
+}
 
 /* Whether its rows are the JSON objects of a stream as they were written, under their own names. */
 bool spec_keeps_objects(const struct spec *spec);

@@ -5,6 +5,7 @@
 #include "base/cleanup.h"
 #include "lib/delivery/name/name.h"
 #include "lib/delivery/spec/expression.h"
+#include "lib/delivery/spec/metadata.h"
 #include "lib/record/columns.h"
 
 enum { FILE_NAME_MAX = 255 };
@@ -104,6 +105,27 @@ static enum status check_name(const struct spec *spec, enum spec_prefix which, b
                                    prefix_names[which], bad);
 }
 
+/* Columns that the user has listed do not grow, so a value without a column would be dropped. */
+static enum status check_metadata_columns(const struct spec *spec, struct error *error)
+{
+    AUTO(columns_release) struct columns columns = {0};
+    struct metadata_columns metadata;
+    if (spec->metadata[0] == '\0' || spec->columns[0] == '\0' || spec->infers_columns ||
+        spec->key_count > 0) {
+        return STATUS_OK;
+    }
+    enum status status = metadata_parse(spec->metadata, &metadata, error);
+    status = status == STATUS_OK ? spec_columns(spec, &columns, error) : status;
+    for (size_t i = 0; status == STATUS_OK && columns.rest == NULL && i < metadata.count; i++) {
+        struct bytes name = metadata.column[i].name;
+        if (column_find(columns.all[0], name) == NULL) {
+            status = error_set(error, STATUS_INVALID, "--metadata: %.*s is not among the --columns",
+                               (int)name.size, (const char *)name.data);
+        }
+    }
+    return status;
+}
+
 enum status spec_check_usable(const struct spec *spec, struct error *error)
 {
     enum status status = expression_check_program(spec->query, error);
@@ -111,6 +133,7 @@ enum status spec_check_usable(const struct spec *spec, struct error *error)
         status = expression_check_program(spec->keys[i].path, error);
     }
     status = status == STATUS_OK ? check_keys(spec, error) : status; /* a syntax error hides keys */
+    status = status == STATUS_OK ? check_metadata_columns(spec, error) : status;
     for (int which = 0; which <= SPEC_PREFIX_BACKUP && status == STATUS_OK; which++) {
         status = check_name(spec, (enum spec_prefix)which, false, error);
     }

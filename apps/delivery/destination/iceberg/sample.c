@@ -5,6 +5,7 @@
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/trace.h"
+#include "lib/delivery/spec/metadata.h"
 #include "lib/record/change.h"
 #include "lib/record/evolve.h"
 
@@ -38,16 +39,16 @@ static void sample_group(struct sample *sample, const struct group *group)
 }
 
 /* Returns the size of its rows. */
-static uint64_t sample_record(struct sample *sample, const struct weir_read_record *record)
+static uint64_t sample_record(struct sample *sample, const struct weir_read_record *record,
+                              const struct weir_record_details *details)
 {
     AUTO(bundle_release) struct bundle bundle = {.schemas = sample->schemas};
     const struct plan *plan = sample->plan;
     const struct item item = {.arrival_ms = record->position.arrival_ms};
+    const struct source_record source = source_record_of(record, details);
     uint64_t bytes = 0;
-    sample->failed |=
-        plan_wants_record(plan, record) &&
-        record_add(&plan->spec, &plan->columns, bytes_of(record->data, record->data_size),
-                   bytes_of(record->key, record->key_size), &item, &bundle) != STATUS_OK;
+    sample->failed |= plan_wants_record(plan, record) &&
+                      record_add(&plan->spec, &plan->columns, &source, &item, &bundle) != STATUS_OK;
     sample->schemas = bundle.schemas;
     bundle.schemas = (struct buf){0};
     for (size_t i = 0; i < bundle.count; i++) {
@@ -70,14 +71,14 @@ static enum weir_status sample_shard(struct sample *sample, uint32_t shard, uint
     struct weir_reader *reader = NULL;
     uint64_t bytes = 0;
     enum weir_status status =
-        weir_reader_open(sample->worker->client, sample->plan->spec.source, shard, &sample->from,
-                         WORKER_CALL_MS, &reader, error);
+        weir_reader_open_detailed(sample->worker->client, sample->plan->spec.source, shard,
+                                  &sample->from, WORKER_CALL_MS, &reader, error);
     for (bool more = status == WEIR_OK; more && bytes < bytes_max && sample_goes_on(sample);) {
         struct weir_records *records = NULL;
         status = weir_reader_get(reader, WORKER_CALL_MS, &records, error);
         more = status == WEIR_OK && records->count > 0 && !records->at_tip;
         for (size_t i = 0; status == WEIR_OK && i < records->count && bytes < bytes_max; i++) {
-            bytes += sample_record(sample, &records->records[i]);
+            bytes += sample_record(sample, &records->records[i], weir_records_details(records, i));
         }
         weir_records_free(records);
     }
@@ -128,7 +129,12 @@ enum status sample_declared_types(struct worker *worker, const struct spec *spec
                                            .stream = spec->source,
                                            .unique_keys = spec->unique_keys,
                                            .partition_by = spec->partition_by};
-    return spec_keeps_objects(spec) ? stated_by_sql(&request, out, error) : STATUS_OK;
+    struct metadata_columns metadata;
+    enum status status = spec_keeps_objects(spec) ? stated_by_sql(&request, out, error) : STATUS_OK;
+    status = status == STATUS_OK ? metadata_parse(spec->metadata, &metadata, error) : status;
+    return status == STATUS_OK && metadata_state_types(&metadata, out) != STATUS_OK
+               ? error_set(error, STATUS_NO_MEMORY, "out of memory")
+               : status;
 }
 
 /* `group` may be NULL. */

@@ -73,8 +73,9 @@ static void assert_group(const struct bundle *bundle, size_t at, const char *exp
 static void add(const struct spec *spec, const char *text, struct bundle *bundle)
 {
     const struct item item = {.arrival_ms = 1000};
-    assert_int_equal(
-        record_add(spec, NULL, bytes_of_string(text), (struct bytes){0}, &item, bundle), STATUS_OK);
+    assert_int_equal(record_add(spec, NULL, &(struct source_record){.data = bytes_of_string(text)},
+                                &item, bundle),
+                     STATUS_OK);
 }
 
 TEST(a_line_end_is_written_where_there_is_none)
@@ -209,9 +210,11 @@ TEST(what_services_pack_is_unpacked)
     struct spec spec;
     spec_init(&spec);
     spec.unpack = SPEC_UNPACK_LOGS;
-    assert_int_equal(record_add(&spec, NULL, bytes_of(log_events, sizeof(log_events)),
-                                (struct bytes){0}, &item, &bundle),
-                     STATUS_OK);
+    assert_int_equal(
+        record_add(&spec, NULL,
+                   &(struct source_record){.data = bytes_of(log_events, sizeof(log_events))}, &item,
+                   &bundle),
+        STATUS_OK);
     assert_group(&bundle, 0, "a\nb\n");
     add(&spec, "no gzip", &bundle);
     assert_string_equal(bundle.groups[1].error_type, "processing-failed");

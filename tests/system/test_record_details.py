@@ -1,0 +1,189 @@
+"""A record's key, headers, create time, partition and offset reach tables, functions, commands, the console and Python."""
+import base64
+import contextlib
+import json
+import subprocess
+from datetime import datetime, timezone
+
+import confluent_kafka
+import pytest
+from delivery_trouble import Rig
+
+from harness import wait_for
+from harness.iceberg import PYTHON
+from harness.kafka_clients import Kafka
+from harness.postgres import Postgres
+from harness.subscriber import Subscriber
+
+pytestmark = pytest.mark.cluster(controllers=1, deliveries=1, kafka=True, console=True)
+CREATED, CREATED_MS = datetime(2026, 2, 1, 10, 0, 0, 250000, timezone.utc), 1769940000250
+HEADERS = [("trace", b"first"), ("raw", b"\xff\0"), ("none", None), ("trace", b"last")]
+HEADERS_SHOWN = [{"name": "trace", "value": "first"}, {"name": "raw", "value_base64": "/wA="}, {"name": "none", "value": None},
+                 {"name": "trace", "value": "last"}]
+
+
+class Topics(Rig):
+    def __init__(self, cluster, kafka):
+        super().__init__(cluster)
+        self.kafka, self.producer = kafka, confluent_kafka.Producer(kafka.librdkafka({"compression.type": "lz4"}))
+        (self.lake / "tables").mkdir()
+        self.ctl("target", "create", "ice", "--iceberg", str(self.lake / "tables"))
+
+    def topic(self, *records, partitions=1):
+        name = self.kafka.create_topic(partitions)
+        self.produce(name, *records, partition=partitions - 1)
+        return name
+
+    def produce(self, topic, *records, partition=0):
+        """A record is a key, a value (None, bytes or JSON), and perhaps its headers."""
+        errors = []
+        for key, value, *headers in records:
+            data = value if value is None or isinstance(value, bytes) else json.dumps(value)
+            self.producer.produce(topic, data, key, partition=partition, timestamp=CREATED_MS, headers=headers[0] if headers else [],
+                                  on_delivery=lambda error, _: errors.append(error))
+        assert self.producer.flush(120) == 0 and not any(errors)
+
+    def start(self, topic, *options):
+        self.ctl("create", topic, "--stream", topic, "--interval", "300ms", "--error-prefix", f"{topic}-errors/", *options)
+
+    def into_iceberg(self, topic, *options):
+        self.start(topic, "--target", "ice", "--table", "n." + table_of(topic), "--backup", "lake", *options)
+
+    def iceberg(self, topic):
+        """The types and the rows, as pyiceberg reads them."""
+        program = """import json, sys, pyiceberg.table
+table = pyiceberg.table.StaticTable.from_metadata(sys.argv[1])
+print(json.dumps([{f.name: str(f.field_type) for f in table.schema().fields}, table.scan().to_arrow().to_pylist()],
+                 default=lambda value: value.hex() if isinstance(value, bytes) else str(value)))"""
+        return json.loads(subprocess.check_output([PYTHON, "-c", program, self.lake / "tables/n" / table_of(topic)]))
+
+    def counted(self, topic, total):
+        """The numbers of delivered and of rejected records."""
+        def counts():
+            found = json.loads(self.ctl("describe", topic, "--json").stdout)["counts"]
+            return found and found["delivered"] + found["rejected"] >= total and (found["delivered"], found["rejected"])
+        return wait_for(f"{total} records are counted", 15, counts)
+
+    def reasons(self, topic):
+        return [line.get("errorMessage") or line["lastErrorMessage"] for line in map(json.loads, self.lines(f"{topic}-errors"))]
+
+
+def table_of(topic):
+    return topic.replace("-", "_")
+
+
+@pytest.fixture(scope="module")
+def rig(cluster):
+    with Kafka.of(cluster) as kafka:
+        yield Topics(cluster, kafka)
+
+
+@pytest.fixture(scope="module")
+def database(rig):
+    with contextlib.closing(Postgres()) as server:
+        rig.ctl("target", "create", "db", "--postgres", server.url)
+        yield server
+
+
+def shown(**details):
+    return {"headers": [], "created_ms": CREATED_MS, "partition": 0, "tombstone": False, **details}
+
+
+# ---- deliveries ----
+
+
+def test_an_iceberg_table_gets_typed_columns_and_its_key_from_the_record(rig):
+    long = "k" * 300
+    topic = rig.topic((b"a", {"v": 1}), (b'"b"', {"v": 2}), (b'{"id":"c"}', {"v": 3}), (long, {"v": 4}), (b"a", {"v": 5, "ID": "no"}, HEADERS),
+                      (b"b", None), (b'"c"', None), (long, None), (b"\xff", {"v": 6}), (None, {"v": 7}), partitions=2)
+    rig.into_iceberg(topic, "--unique-keys", "id", "--metadata", "id=key, k=key-bytes, trace=header.trace, raw=header-bytes.raw, "
+                     "absent=header.absent, hs=headers, sent=create-time, came=arrival-time, p=partition, o=offset")
+    assert rig.counted(topic, 10) == (8, 2)
+    types, (row,) = rig.iceberg(topic)
+    assert types.pop("hs").startswith("list<struct<")
+    assert types == {"id": "string", "v": "long", "k": "binary", "trace": "string", "raw": "binary", "absent": "string",
+                     "sent": "timestamptz", "came": "timestamptz", "p": "int", "o": "long"}
+    assert row.pop("came") > str(CREATED)
+    assert row == {"id": "a", "v": 5, "k": "61", "trace": "last", "raw": "ff00", "absent": None, "sent": str(CREATED), "p": 1, "o": 4,
+                   "hs": [{"name": "trace", "value": "first"}, {"name": "raw", "value": "X'FF00'"}, {"name": "none", "value": None},
+                          {"name": "trace", "value": "last"}]}
+    assert any("its key is binary" in reason for reason in rig.reasons(topic))
+
+
+def test_postgres_takes_a_binary_key_and_a_composite_one(rig, database):
+    binary = rig.topic((b"\0\0\0\1", {"v": 1}), (b"\xff" * 400, {"v": 2}), (b"\0\0\0\2", {"v": 3}), (b"\xff" * 400, None), (b"\0\0\0\1", None))
+    rig.start(binary, "--target", "db", "--table", "by_bytes", "--unique-keys", "id", "--metadata", "id=key-bytes", "--columns", "auto")
+    pair = rig.topic((b'{"Shop":"x","n":1}', {"v": 1}), (b'{"Shop":"x","n":2}', {"v": 2}), (b'{"Shop":"x","n":1}', None))
+    rig.start(pair, "--target", "db", "--table", "by_pair", "--unique-keys", "tenant,n", "--columns", "auto",
+              "--metadata", "tenant=key.shop,n=key,sent=create-time")
+    assert (rig.counted(binary, 5), rig.counted(pair, 3)) == ((5, 0), (3, 0))
+    assert database.rows("TABLE by_bytes") == [{"id": "\\x00000002", "v": 3}]
+    assert database.rows("SELECT tenant, n, v, extract(epoch FROM sent) * 1000 AS ms FROM by_pair") == [
+        {"tenant": "x", "n": 2, "v": 2, "ms": CREATED_MS}]
+
+
+VERBATIM = ['"a"', "\tb", "\1c", "d\x1fe", "k" * 300, "\2f", "Struct{id=g}"]  # the last two may also be another type's bytes
+
+
+@pytest.mark.parametrize("target", ["ice", "db"])
+def test_a_tombstone_deletes_the_row_that_holds_its_key_verbatim(rig, database, target):
+    rows = [(key, {"id": key}) for key in [*VERBATIM, "stays"]] + [('"h"', {"id": "h"})]
+    topic = rig.topic(*rows, *((key, None) for key, _ in rows if key != "stays"))
+    table = "n." * (target == "ice") + table_of(topic)
+    rig.start(topic, "--target", target, "--table", table, "--unique-keys", "id", "--columns", "auto", "--backup", "lake")
+    assert rig.counted(topic, 19) == (17, 2)
+    assert (rig.iceberg(topic)[1] if target == "ice" else database.rows(f"TABLE {table}")) == [{"id": "stays"}]
+
+
+@pytest.mark.parametrize("kind, value", [("bigint", "7"), ("uuid", "b68a35a7-17ad-35b3-af2a-ae46edb4545b"), ("varchar(2)", "ab"), ("ice", "7")])
+def test_a_quoted_key_is_no_error_for_a_column_that_cannot_hold_quotes(rig, database, kind, value):
+    topic = rig.topic((f'"{value}"', {"id": int(value) if value == "7" else value}), (f'"{value}"', None))
+    if kind == "ice":
+        rig.into_iceberg(topic, "--unique-keys", "id")
+    else:
+        database.run(f"CREATE TABLE {table_of(topic)} (id {kind} PRIMARY KEY)")
+        rig.start(topic, "--target", "db", "--table", table_of(topic), "--unique-keys", "id", "--columns", "id string", "--backup", "lake")
+    assert rig.counted(topic, 2) == (2, 0)
+    assert (rig.iceberg(topic) if kind == "ice" else database.rows(f"TABLE {table_of(topic)}")) in ([], [{"id": "long"}, []])
+
+
+def test_files_get_the_columns_and_a_redrive_keeps_them(rig):
+    topic = rig.topic((b"a", b'{"v":1}\n{ }'), (b"b", b"v\n2\n", HEADERS))
+    rig.start(topic, "--target", "lake", "--prefix", f"{topic}/", "--metadata", "k=key,t=header.trace,o=offset")
+    first = ['{"k":"a","t":null,"o":0}', '{"v":1,"k":"a","t":null,"o":0}']
+    rig.wait(topic, lambda: (rig.lines(topic), rig.errors(topic)), (first, ["v\n2\n"]))
+    assert rig.reasons(topic) == ["Metadata columns need a JSON object, but the record is not one"]
+    rig.ctl("update", topic, "--input-format", "csv-with-header")
+    rig.ctl("redrive", topic)
+    rig.wait(topic, lambda: rig.lines(topic), sorted([*first, '{"v":"2","k":"b","t":"last","o":1}']))
+
+
+def test_a_function_gets_details_only_if_asked(rig):
+    topic = rig.topic((b"\xff", b"x", HEADERS), (None, None))
+    wanted = [shown(key_base64="/w==", headers=HEADERS_SHOWN, offset=0), shown(key=None, offset=1, tombstone=True)]
+    for name, options, details in ("plain", [], ["absent"] * 2), ("detailed", ["--details"], wanted):
+        with Subscriber(lambda request: (200, b"")) as function:
+            rig.ctl("target", "create", name, "--function", function.url)
+            rig.ctl("create", name, "--stream", topic, "--invoke", name, *options)
+            rig.wait(name, lambda: [record.get("details", "absent") for call in function.requests for record in call.json()["Records"]], details)
+            rig.ctl("delete", name, "--yes")
+
+
+def test_a_transformation_sees_details_and_its_result_gets_the_columns(rig):
+    def transform(request):
+        return 200, {"records": [{"recordId": record["recordId"], "result": "Ok",
+                                  "data": base64.b64encode(json.dumps({"saw": record["details"]["key"]}).encode()).decode()}
+                                 for record in request.json()["records"]]}
+    topic = rig.topic((b"a", b"\xff"), (b"b", b"\xfe"))
+    with Subscriber(transform) as function:
+        rig.ctl("target", "create", "transform", "--function", function.url)
+        rig.start(topic, "--target", "lake", "--prefix", f"{topic}/", "--through", "transform", "--details", "--metadata", "o=offset")
+        rig.wait(topic, lambda: rig.lines(topic), ['{"saw": "a","o":0}', '{"saw": "b","o":1}'])
+
+
+@pytest.mark.parametrize("options, message", [
+    (["--metadata", "id=kee"], "'id=kee' is not COLUMN=SOURCE"), (["--metadata", "a=key,A=offset"], "with different names"),
+    (["--metadata", "o=offset", "--columns", "v int"], "o is not among the --columns"), (["--details"], "--invoke or --through")])
+def test_wrong_options_are_refused(rig, options, message):
+    done = rig.ctl("create", "wrong", "--stream", "any", "--target", "lake", *options, check=False)
+    assert done.returncode != 0 and message in done.stderr
