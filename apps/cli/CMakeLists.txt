@@ -28,7 +28,7 @@ weir_library(client_program
             iam/endpoint.c iam/iam.c iam/iam_account.c iam/iam_audit.c iam/iam_import.c iam/iam_test.c iam/iam_words.c
             iam/audit_events.c iam/iam_providers.c iam/iam_review.c iam/keyring.c iam/keys.c
             data/bench.c data/bench_get.c data/bench_put.c data/child.c data/consume.c data/consume_exec.c data/get.c
-            data/pick.c data/print.c data/input.c data/file_input.c data/put.c data/range.c data/tail.c data/dev.c data/worker.c
+            data/decoder.c data/pick.c data/print.c data/input.c data/file_input.c data/put.c data/range.c data/tail.c data/dev.c data/worker.c
             queue/admin.c queue/bench.c queue/describe.c queue/inspect.c queue/ledgers.c queue/print.c queue/receive.c
             queue/redrive.c queue/give_up.c queue/send.c queue/work.c
             sql/applications.c sql/forecast.c sql/sql.c sql/sql_control.c sql/sql_import.c sql/sql_inspect.c
@@ -37,7 +37,7 @@ weir_library(client_program
             delivery/delivery_invoke.c delivery/delivery_tools.c delivery/delivery_update.c topic/topic.c
             topic/bulk.c topic/call.c topic/manage.c topic/publish.c cluster/space.c
     LINK access archive lib_kafka_topic status cli_dev iam iam_rights client_cli client_multilang client_upgrade weir_client
-         analytics_live analytics_definition analytics_configuration analytics_prepare analytics_stated analytics_tables delivery_spec record_search topics usage_prices)
+         analytics_live analytics_definition analytics_configuration analytics_prepare analytics_stated analytics_tables delivery_spec record_details record_search registry topics usage_prices)
 target_compile_definitions(client_program PRIVATE WEIR_VERSION="${PROJECT_VERSION}")
 
 weir_program(weir SOURCES weir.c LINK client_program)

@@ -2,18 +2,24 @@
 import base64
 import contextlib
 import json
+import os
+import pickle
+import pty
 import subprocess
 from datetime import datetime, timezone
 
 import confluent_kafka
 import pytest
+from console_client import Browser, Live
 from delivery_trouble import Rig
 
 from harness import wait_for
 from harness.iceberg import PYTHON
 from harness.kafka_clients import Kafka
 from harness.postgres import Postgres
+from harness.registry import Registry, avro, avro_record
 from harness.subscriber import Subscriber
+from harness.wheel import install_wheel
 
 pytestmark = pytest.mark.cluster(controllers=1, deliveries=1, kafka=True, console=True)
 CREATED, CREATED_MS = datetime(2026, 2, 1, 10, 0, 0, 250000, timezone.utc), 1769940000250
@@ -187,3 +193,131 @@ def test_a_transformation_sees_details_and_its_result_gets_the_columns(rig):
 def test_wrong_options_are_refused(rig, options, message):
     done = rig.ctl("create", "wrong", "--stream", "any", "--target", "lake", *options, check=False)
     assert done.returncode != 0 and message in done.stderr
+
+
+# ---- commands and the console ----
+
+
+def printed(cluster, *words):
+    return [json.loads(line) for line in cluster.run("weir", *words).stdout.splitlines()]
+
+
+def test_get_and_consume_print_details_only_if_asked(cluster, rig):
+    topic = rig.topic((b"\xff", b"x", HEADERS), (None, None), (b"", b""), partitions=2)
+    wanted = [shown(key_base64="/w==", headers=HEADERS_SHOWN, partition=1, offset=0), shown(key=None, partition=1, offset=1, tombstone=True),
+              shown(key="", partition=1, offset=2)]
+    plain = printed(cluster, "get", topic, "--json")
+    assert list(plain[0]) == ["shard", "sequence_number", "partition_key", "arrival_ms", "data"]
+    detailed = [{**row, "details": details} for row, details in zip(plain, wanted, strict=True)]
+    assert printed(cluster, "get", topic, "--details") == printed(cluster, "get", topic, "--details", "--tail", "5") == detailed
+    for application, options in ("polls", []), ("pushed", ["--push"]):
+        assert [row["details"] for row in printed(cluster, "consume", application, topic, "--details", "-n", "3", *options)] == wanted
+    text = rig.topic((b"k" * 300, b"v", [("a", b"1"), ("b", None)]))
+    assert cluster.run("weir", "get", text, "--format", "%K %h %C %P %o 100%%").stdout == f"{'k' * 300} a=1,b {CREATED_MS} 0 0 100%"
+
+
+def test_offsets_are_those_of_kafkas_consumers_through_a_split(cluster, rig):
+    cluster.create("mixed", shards=1)
+    rig.put("mixed", ["before"])
+    (row,) = printed(cluster, "get", "mixed", "--details")
+    assert row["details"] == shown(key="k", created_ms=row["arrival_ms"], offset=row["details"]["offset"])
+    cluster.run("weirctl", "stream", "kafka", "mixed", "on")
+    rig.kafka.wait_for_topic("mixed")
+    rig.produce("mixed", (b"a", b"kafka"))
+    cluster.run("weir", "put", "mixed", "--key", "k", "--aggregate", stdin="one\ntwo\n")
+    rig.kafka.grow("mixed", 2)
+    rig.produce("mixed", (b"a", b"lower"))
+    cluster.run("weir", "put", "mixed", "--key", "k", stdin="native\n")
+    rig.kafka.kcat("-P", "-t", "mixed", "-p", "1", stdin="upper\n")
+    theirs = rig.kafka.kcat("-C", "-t", "mixed", "-e", "-f", "%s %p %o %T\n").stdout.splitlines()
+    ours = cluster.run("weir", "get", "mixed", "--deaggregate", "--format", "%v %P %o %C\n").stdout.splitlines()
+    assert ours[0].startswith("before   ") and len(theirs) == 6 and sorted(ours[1:]) == sorted(theirs)
+
+
+@pytest.fixture(scope="module")
+def framed(cluster, rig):
+    """A topic with records in Avro, one that does not fit its schema, and one of plain JSON; and the registry."""
+    with Registry() as registry:
+        registry.define(cluster)
+        key, value = registry.add(avro_record("Key", id="long")), registry.add(avro_record("Order", item="string", price="long"))
+        records = [(key + avro(100), value + avro("tea", 3), HEADERS), (key + avro(2), value + avro("rye", 9)),
+                   (b"cut", value + b"\x7e"), (b"plain", b'{"price":7}')]
+        yield rig.topic(*records), [record[1] for record in records], registry
+
+
+TEA, RYE = '{"item":"tea","price":3}', '{"item":"rye","price":9}'
+
+
+def get_bytes(cluster, *words, stdout=subprocess.PIPE):
+    return subprocess.run([os.path.join(cluster.bin, "weir"), "get", *words], env=cluster.env, stdout=stdout, stderr=subprocess.PIPE, check=True)
+
+
+def on_terminal(cluster, *words):
+    master, slave = pty.openpty()
+    with open(master, "rb", 0) as screen, open(slave, "wb") as terminal:
+        get_bytes(cluster, *words, stdout=terminal)
+        return screen.read(4096)
+
+
+def test_people_see_decoded_records_and_scripts_the_stored_bytes(cluster, framed):
+    topic, values, _ = framed
+    done = get_bytes(cluster, topic)
+    assert (done.stdout, done.stderr) == (b"".join(value + b"\n" for value in values), b"")
+    assert on_terminal(cluster, topic, "-n", "1") == TEA.encode() + b"\r\n"
+    assert on_terminal(cluster, topic, "-n", "1", "--raw") == values[0] + b"\r\n"
+    done = get_bytes(cluster, topic, "--decode", "--format", "%k %v\n")
+    assert done.stdout == f'{{"id":100}} {TEA}\n{{"id":2}} {RYE}\n'.encode() + b"cut " + values[2] + b'\nplain {"price":7}\n'
+    assert b"the value is not decoded" in done.stderr and b"schema ID 2" in done.stderr
+    assert get_bytes(cluster, topic, "--where", ".price > 5").stdout == values[1] + b"\n" + values[3] + b"\n"
+    assert get_bytes(cluster, topic, "--where", '.item = "rye"', "--tail", "1", "--registry", "schemas").stdout == RYE.encode() + b"\n"
+    assert get_bytes(cluster, topic, "--key", '{"id":100}', "--decode").stdout == TEA.encode() + b"\n"
+    assert printed(cluster, "consume", "reads", topic, "--decode", "-n", "2") == [json.loads(TEA), json.loads(RYE)]
+
+
+def test_decoding_stops_at_a_schema_that_cannot_be_had(cluster, rig, framed):
+    _, values, registry = framed
+    topic = rig.topic((b"a", values[0]), (b"b", registry.add(avro_record("Late", n="long")) + avro(1)))
+    registry.outage = 503
+    try:
+        for words in ("get", topic), ("consume", "waits", topic):
+            done = cluster.run("weir", *words, "--decode", check=False)
+            assert done.returncode != 0 and done.stdout == TEA + "\n" and "schema 3 of registry schemas" in done.stderr
+    finally:
+        registry.outage = None
+    wait_for("the consumer goes on at the record that it could not decode", 30,
+             lambda: cluster.run("weir", "consume", "waits", topic, "--decode", "-n", "1", check=False).stdout == '{"n":1}\n')
+
+
+def test_the_console_shows_details_and_decoded_records(cluster, rig, framed):
+    topic, values, _ = framed
+    console = Browser(cluster.env["WEIR_CONSOLE_URL"], rig.kafka.key)
+    rows = console("GET /streams/:stream/records", stream=topic, fields=".price")["records"][::-1]
+    assert [(row.get("decoded_key"), row.get("decoded_preview")) for row in rows] == [('{"id":100}', TEA), ('{"id":2}', RYE), *[(None, None)] * 2]
+    assert [row["fields"][0].get("value") for row in rows] == ["3", "9", None, "7"]
+    assert [base64.b64decode(row["preview_base64"]) for row in rows] == values
+    first, cut = (console("GET /streams/:stream/records/:shard/:sequence", stream=topic, shard=0, sequence=rows[i]["sequence_number"])
+                  for i in (0, 2))
+    assert first["details"] == shown(key_base64="AAAAAAHIAQ==", headers=HEADERS_SHOWN, offset=0)
+    assert (base64.b64decode(first["decoded"]["data_base64"]).decode(), base64.b64decode(first["data_base64"])) == (TEA, values[0])
+    assert "decoded" not in cut and "schema ID 2" in cut["decoding_problem"]
+    with Live(console) as live:
+        for search in {"key": '{"id":2}'}, {"where": '.item = "rye"'}:
+            assert [row["decoded_preview"] for row in live.finish("searches", stream=topic, **search)[0]] == [RYE]
+
+
+def test_python_gets_details_only_if_asked(cluster, rig, tmp_path, monkeypatch):
+    for name, value in {**cluster.env, "PYTHONPATH": ""}.items():
+        monkeypatch.setenv(name, value)
+    install_wheel(cluster.bin, tmp_path)
+    import weir
+    many = [(b"%d" % n, b"v") for n in range(300)]
+    topic = rig.topic((b"\xff", b"x", HEADERS), (None, None), (b"", b""), *many, partitions=2)
+    wanted = [weir.Details(b"\xff", tuple(HEADERS), CREATED_MS, 1, 0), weir.Details(None, (), CREATED_MS, 1, 1, is_tombstone=True),
+              *(weir.Details(key, (), CREATED_MS, 1, offset) for offset, (key, _) in enumerate([(b"", b""), *many], 2))]
+    with weir.Client() as client:
+        plain, records, consumed = list(client.reader(topic, follow=False)), list(client.reader(topic, follow=False, details=True)), []
+        client.consumer(topic, application="python", follow=False, details=True, max_records=7).run(consumed.extend)
+    assert plain == records and {record.details for record in plain} == {None}
+    for read in pickle.loads(pickle.dumps(records)), records, consumed:
+        assert [record.details for record in read] == wanted
+    assert (records[0].details.header("trace"), records[0].details.header("absent")) == (b"last", None)

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "apps/cli/data/pick.h"
 #include "apps/cli/data/worker.h"
 
 enum { OUTPUT_BYTES = 256 * 1024 };
@@ -13,6 +14,7 @@ enum { OUTPUT_BYTES = 256 * 1024 };
 struct consume {
     struct program *program;
     pthread_mutex_t lock; /* of standard output, and of all below */
+    struct pick pick;
     struct json json;
     uint64_t left; /* UINT64_MAX: no end */
     bool over;     /* nothing more is printed */
@@ -38,13 +40,6 @@ static bool write_out(struct consume *consume)
     return good;
 }
 
-static void add_plain(struct consume *consume, const struct weir_read_record *record)
-{
-    struct json *json = &consume->json;
-    json->failed |= buf_append(&json->out, record->data, record->data_size) != STATUS_OK ||
-                    buf_append(&json->out, "\n", 1) != STATUS_OK;
-}
-
 /* Prints as many as are wanted. Returns how many. Under the lock. */
 static size_t print(struct consume *consume, const struct weir_lease *lease,
                     const struct weir_delivery *delivery)
@@ -52,12 +47,15 @@ static size_t print(struct consume *consume, const struct weir_lease *lease,
     size_t i = 0;
     size_t good = 0; /* written, and not only in the buffer */
     while (i < delivery->count && !consume->over) {
-        if (consume->program->json) {
-            print_record(&consume->json, weir_lease_stream(lease), weir_lease_shard(lease),
-                         &delivery->records[i]);
-        } else {
-            add_plain(consume, &delivery->records[i]);
+        struct shown_record shown;
+        /* This command has no filter, so only an error leaves a record out. */
+        if (!pick_wants(consume->program, &consume->pick, &delivery->records[i],
+                        weir_lease_details(lease, i), &shown, &consume->code)) {
+            consume->over = true;
+            return write_out(consume) ? i : good;
         }
+        pick_print(&consume->pick, weir_lease_stream(lease), weir_lease_shard(lease), &shown,
+                   &consume->json);
         i++;
         consume->left -= consume->left != UINT64_MAX;
         bool last = i == delivery->count || consume->left == 0;
@@ -111,6 +109,7 @@ int run_consume(struct program *program, const char *const *words)
     if (status == STATUS_OK && program->count != NULL) {
         status = args_number(program->count, "--count", 1, UINT64_MAX - 1, &consume.left, &bad);
     }
+    status = status == STATUS_OK ? pick_open(&consume.pick, program, &bad) : status;
     if (status != STATUS_OK) {
         return program_fail(program, WEIR_INVALID, "%s", bad.text);
     }
@@ -119,7 +118,8 @@ int run_consume(struct program *program, const char *const *words)
                                              .records = on_records,
                                              .lost = program->quiet ? NULL : on_lost,
                                              .trouble = worker_trouble};
-    int code = worker_run(program, &options, &processor);
+    int code = worker_run(program, &options, &processor, consume.pick.needs_details);
+    pick_close(&consume.pick);
     json_release(&consume.json);
     (void)pthread_mutex_destroy(&consume.lock);
     return code != EXIT_CODE_OK ? code : consume.code;

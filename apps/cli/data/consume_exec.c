@@ -397,7 +397,7 @@ int run_consume_exec(struct program *program, const char *const *words)
                                              .lost = on_lost,
                                              .closed = on_closed,
                                              .trouble = worker_trouble};
-    int code = worker_run(program, &options, &processor);
+    int code = worker_run(program, &options, &processor, false);
     const struct program_total totals[] = {
         {"records", daemon.records}, {"failures", daemon.failures}, {NULL, 0}};
     return code == EXIT_CODE_OK ? program_print_totals(program, totals) : code;

@@ -99,19 +99,6 @@ static void got(struct weir_records *records, const struct weir_error *error, vo
 
 /* ---- printing ---- */
 
-static void add(struct get *get, const char *shard, const struct weir_read_record *record)
-{
-    struct buf *out = &get->json.out;
-    if (get->program->json) {
-        print_record(&get->json, NULL, shard, record);
-    } else if (get->pick.format != NULL) {
-        get->json.failed |= pick_format(&get->pick, shard, record, out) != STATUS_OK;
-    } else {
-        get->json.failed |= buf_append(out, record->data, record->data_size) != STATUS_OK ||
-                            buf_append(out, "\n", 1) != STATUS_OK;
-    }
-}
-
 static void show_progress(struct get *get)
 {
     uint64_t now = clock_steady_ms();
@@ -145,9 +132,16 @@ static int write_out(struct get *get)
     return EXIT_CODE_OK;
 }
 
-static int print_one(struct get *get, const char *shard, const struct weir_read_record *record)
+static int print_if_wanted(struct get *get, const char *shard,
+                           const struct weir_read_record *record,
+                           const struct weir_record_details *details)
 {
-    add(get, shard, record);
+    struct shown_record shown;
+    int code = EXIT_CODE_OK;
+    if (!pick_wants(get->program, &get->pick, record, details, &shown, &code)) {
+        return code;
+    }
+    pick_print(&get->pick, NULL, shard, &shown, &get->json);
     get->left -= get->left != UINT64_MAX;
     get->printed++;
     return get->json.out.size >= OUTPUT_BYTES ? write_out(get) : EXIT_CODE_OK;
@@ -197,12 +191,13 @@ static int print_records(struct get *get, struct shard_get *shard)
     }
     int code = EXIT_CODE_OK;
     for (size_t i = 0; code == EXIT_CODE_OK && i < records->count && get->left > 0; i++) {
-        if (!range_excludes(&get->range, &records->records[i]) &&
-            pick_wants(get->program, &get->pick, &records->records[i], &code)) {
-            code = print_one(get, shard->id, &records->records[i]);
+        if (!range_excludes(&get->range, &records->records[i])) {
+            code = print_if_wanted(get, shard->id, &records->records[i],
+                                   weir_records_details(records, i));
         }
     }
-    return code == EXIT_CODE_OK ? write_out(get) : code;
+    int written = code == EXIT_CODE_OK || !ferror(stdout) ? write_out(get) : code;
+    return code != EXIT_CODE_OK ? code : written;
 }
 
 /* ---- the main thread ---- */
@@ -256,8 +251,9 @@ static int begin(struct get *get, uint32_t shard, const struct weir_reader_optio
     s->next = get->shards;
     get->shards = s;
     get->busy++;
-    enum weir_status status = weir_reader_open_async(get->program->client, get->stream, shard, from,
-                                                     get->program->timeout_ms, opened, s);
+    enum weir_status status =
+        (get->pick.needs_details ? weir_reader_open_detailed_async : weir_reader_open_async)(
+            get->program->client, get->stream, shard, from, get->program->timeout_ms, opened, s);
     if (status != WEIR_OK) {
         /* Those that were begun still come: they must find their place. */
         struct weir_error error = {.status = status};
@@ -424,9 +420,6 @@ NODISCARD static enum status take_options(struct get *get, const struct program 
     if (status == STATUS_OK && program->count != NULL) {
         status = args_number(program->count, "--count", 1, UINT64_MAX - 1, &get->left, error);
     }
-    if (status == STATUS_OK && program->json && program->format != NULL) {
-        return error_set(error, STATUS_INVALID, "--json and --format are mutually exclusive");
-    }
     return status != STATUS_OK ? status : pick_open(&get->pick, program, error);
 }
 
@@ -496,7 +489,9 @@ static int print_tail(struct get *get, const struct weir_stream *stream, uint32_
         code = tail_read_shard(&tail, i - 1);
     }
     for (size_t i = 0; code == EXIT_CODE_OK && i < tail.count && get->left > 0; i++) {
-        code = print_one(get, stream->shards[tail.records[i].position.shard].id, &tail.records[i]);
+        const struct tail_record *kept = &tail.records[i];
+        code = print_if_wanted(get, stream->shards[kept->record.position.shard].id, &kept->record,
+                               kept->has_details ? &kept->details : NULL);
     }
     tail_release(&tail);
     code = code == EXIT_CODE_OK ? write_out(get) : code;

@@ -3,13 +3,12 @@
 #include "apps/cli/data/worker.h"
 #include "base/text.h"
 
-void print_record(struct json *json, const char *stream, const char *shard,
-                  const struct weir_read_record *record)
+void print_record_members(struct json *json, const char *stream, const char *shard,
+                          const struct weir_read_record *record)
 {
     char sequence[WEIR_SEQUENCE_NUMBER_BYTES];
     struct bytes data = bytes_of(record->data, record->data_size);
     weir_sequence_number(&record->position, sequence);
-    json_object_begin(json, NULL);
     if (stream != NULL) {
         json_string(json, "stream", stream);
     }
@@ -29,6 +28,13 @@ void print_record(struct json *json, const char *stream, const char *shard,
     } else {
         json_base64(json, "data_base64", data);
     }
+}
+
+void print_record(struct json *json, const char *stream, const char *shard,
+                  const struct weir_read_record *record)
+{
+    json_object_begin(json, NULL);
+    print_record_members(json, stream, shard, record);
     json_object_end(json);
     json_line_end(json);
 }

@@ -45,41 +45,52 @@ static void keep_newest(struct tail *tail, size_t most)
     qsort(tail->records, tail->count, sizeof(*tail->records), by_arrival);
     size_t extra = tail->count > most ? tail->count - most : 0;
     for (size_t i = 0; i < extra; i++) {
-        free((void *)(uintptr_t)tail->records[i].key);
+        free((void *)(uintptr_t)tail->records[i].record.key);
     }
     tail->count -= extra;
     memmove(tail->records, tail->records + extra, tail->count * sizeof(*tail->records));
 }
 
+/* Returns where the copy begins, and moves *next behind it. */
+static const uint8_t *copy_bytes(uint8_t **next, const void *bytes, size_t size)
+{
+    if (size > 0) {
+        memcpy(*next, bytes, size);
+    }
+    *next += size;
+    return *next - size;
+}
+
 /* Returns false if memory ran out. */
-static bool add_copy(struct tail *tail, const struct weir_read_record *record)
+static bool add_copy(struct tail *tail, const struct weir_read_record *record,
+                     const struct weir_record_details *details)
 {
     if (tail->count >= 2 * tail->wanted) {
         keep_newest(tail, tail->wanted);
     }
     if (tail->count == tail->capacity) {
         size_t capacity = 2 * tail->capacity + 16;
-        struct weir_read_record *grown = realloc(tail->records, capacity * sizeof(*grown));
+        struct tail_record *grown = realloc(tail->records, capacity * sizeof(*grown));
         if (grown == NULL) {
             return false;
         }
         tail->records = grown;
         tail->capacity = capacity;
     }
-    uint8_t *bytes = malloc(record->key_size + record->data_size + 1);
-    if (bytes == NULL) {
+    struct tail_record copy = {.record = *record, .has_details = details != NULL};
+    copy.details = details != NULL ? *details : copy.details;
+    uint8_t *next = malloc(record->key_size + record->data_size + copy.details.key_size +
+                           copy.details.headers_size + 1);
+    if (next == NULL) {
         return false;
     }
-    if (record->key_size > 0) {
-        memcpy(bytes, record->key, record->key_size);
+    copy.record.key = copy_bytes(&next, record->key, record->key_size);
+    copy.record.data = copy_bytes(&next, record->data, record->data_size);
+    copy.details.headers = copy_bytes(&next, copy.details.headers, copy.details.headers_size);
+    if (copy.details.key != NULL) {
+        copy.details.key = copy_bytes(&next, copy.details.key, copy.details.key_size);
     }
-    if (record->data_size > 0) {
-        memcpy(bytes + record->key_size, record->data, record->data_size);
-    }
-    struct weir_read_record *copy = &tail->records[tail->count++];
-    *copy = *record;
-    copy->key = bytes;
-    copy->data = bytes + record->key_size;
+    tail->records[tail->count++] = copy;
     return true;
 }
 
@@ -108,7 +119,10 @@ static int add_records(struct tail *tail, struct window *window, const struct we
         if (window->first.position.arrival_ms == 0) {
             window->first.position = record->position;
         }
-        if (pick_wants(tail->program, tail->pick, record, &code) && !add_copy(tail, record)) {
+        const struct weir_record_details *details = weir_records_details(records, i);
+        struct shown_record shown;
+        if (pick_wants(tail->program, tail->pick, record, details, &shown, &code) &&
+            !add_copy(tail, record, details)) {
             return program_fail(tail->program, WEIR_NO_MEMORY, "out of memory");
         }
     }
@@ -126,8 +140,9 @@ static int read_window(struct tail *tail, struct window *window)
                                                 .deaggregate = program->deaggregate};
     struct weir_reader *reader = NULL;
     struct weir_error error;
-    if (weir_reader_open(program->client, tail->stream->name, window->shard->number, &options,
-                         program->timeout_ms, &reader, &error) != WEIR_OK) {
+    if ((tail->pick->needs_details ? weir_reader_open_detailed : weir_reader_open)(
+            program->client, tail->stream->name, window->shard->number, &options,
+            program->timeout_ms, &reader, &error) != WEIR_OK) {
         return program_error(program, &error);
     }
     int code = EXIT_CODE_OK;
@@ -153,7 +168,7 @@ int tail_read_shard(struct tail *tail, uint32_t number)
         keep_newest(tail, tail->wanted);
         bool rest_is_too_old = tail->count == tail->wanted &&
                                window.first.position.arrival_ms != 0 &&
-                               by_arrival(&window.first, &tail->records[0]) <= 0;
+                               by_arrival(&window.first, &tail->records[0].record) <= 0;
         if (code != EXIT_CODE_OK || rest_is_too_old) {
             return code;
         }

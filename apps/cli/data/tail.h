@@ -4,6 +4,12 @@
 #include "apps/cli/common/program.h"
 #include "apps/cli/data/pick.h"
 
+struct tail_record {
+    struct weir_read_record record; /* its key begins the allocation that has all of its bytes */
+    struct weir_record_details details;
+    bool has_details;
+};
+
 struct tail {
     const struct program *program;
     const struct weir_stream *stream; /* described with its leaders' offsets */
@@ -11,7 +17,7 @@ struct tail {
     size_t wanted;
 
     /* The newest matching records of the shards read so far, oldest first; at most `wanted`. */
-    struct weir_read_record *records;
+    struct tail_record *records;
     size_t count, capacity;
 };
 

@@ -137,15 +137,16 @@ enum status worker_options(const struct program *program, const char *applicatio
 }
 
 int worker_run(struct program *program, const struct weir_consumer_options *options,
-               const struct weir_processor *processor)
+               const struct weir_processor *processor, bool wants_details)
 {
     struct weir_processor with_end = *processor;
     with_end.stopped = on_stopped;
     (void)sem_init(&news, 0, 0);
     struct weir_consumer *consumer;
     struct weir_error error;
-    if (weir_consumer_open(program->client, options, &with_end, program->timeout_ms, &consumer,
-                           &error) != WEIR_OK) {
+    if ((wants_details ? weir_consumer_open_detailed
+                       : weir_consumer_open)(program->client, options, &with_end,
+                                             program->timeout_ms, &consumer, &error) != WEIR_OK) {
         return program_error(program, &error);
     }
     signals_take(on_signal); /* before there was a worker, nothing would have been stopped */

@@ -35,9 +35,12 @@ void worker_trouble(const struct weir_lease *lease, const struct weir_error *err
 /* Opens a worker and runs it until SIGINT, SIGTERM or worker_stop(), or until the controllers
  * refuse it: the exit code. */
 int worker_run(struct program *program, const struct weir_consumer_options *options,
-               const struct weir_processor *processor);
+               const struct weir_processor *processor, bool wants_details);
 void worker_stop(void); /* any thread; a signal handler, too */
 
 /* One object: stream (unless NULL), shard, sequence_number, partition_key, arrival_ms, data or data_base64 (print.c). */
 void print_record(struct json *json, const char *stream, const char *shard,
                   const struct weir_read_record *record);
+/* The same without the braces, for a caller that adds members. */
+void print_record_members(struct json *json, const char *stream, const char *shard,
+                          const struct weir_read_record *record);

@@ -30,7 +30,8 @@ static bool visit_page(struct scan *scan, struct pick *pick, const struct weir_q
         const struct weir_queue_message *message = &page->messages[i];
         const struct weir_read_record body = {.data = message->body,
                                               .data_size = message->body_size};
-        if (pick_wants(scan->program, pick, &body, code) &&
+        struct shown_record shown;
+        if (pick_wants(scan->program, pick, &body, NULL, &shown, code) &&
             (id == NULL || strcasecmp(id, message->id) == 0) &&
             (!scan->visit(scan, message) || ++scan->visited == scan->limit)) {
             return false;
@@ -49,6 +50,7 @@ static int run_scan(struct scan *scan)
     if (pick_open(&pick, program, &bad) != STATUS_OK) {
         return program_fail(program, WEIR_INVALID, "%s", bad.text);
     }
+    pick.decoding = DECODE_NEVER; /* bodies are printed as they are */
     int code = EXIT_CODE_OK;
     for (bool more = true; more;) {
         struct weir_queue_view *page = NULL;

@@ -43,8 +43,9 @@ static enum status read_settings(const struct params *params, struct spec *spec,
                                : status;
 }
 
-static bool on_sample(const struct weir_read_record *record, void *context)
+static bool on_sample(const struct shown_record *shown, void *context)
 {
+    const struct weir_read_record *record = shown->stored;
     AUTO(buf_release) struct buf name = {0};
     struct call *call = context;
     struct spec *spec = call_take(call, 1, sizeof(*spec));
@@ -94,6 +95,7 @@ void handle_object_name(struct call *call)
     if (newest.count > 0) {
         reading_visit_one(call, stream, &row.record, on_sample);
     } else {
-        (void)on_sample(&row.record, call);
+        const struct shown_record blank = shown_as_stored(&row.record, NULL);
+        (void)on_sample(&blank, call);
     }
 }

@@ -10,6 +10,7 @@
 #include "base/minmax.h"
 #include "base/text.h"
 #include "lib/gzip/gzip.h"
+#include "lib/record/details.h"
 
 enum { PART_BYTES = 64 * 1024, PUT_MS = 10000, PIECE_BYTES = 256 * 1024, DRAIN_POLL_MS = 5 };
 
@@ -36,7 +37,7 @@ void handle_records(struct call *call)
 /* ---- one record ---- */
 
 static void read_named(struct call *call,
-                       bool (*on_record)(const struct weir_read_record *record, void *call))
+                       bool (*on_record)(const struct shown_record *shown, void *call))
 {
     AUTO(stream_release) struct weir_stream *stream = call_describe(call, false);
     uint64_t shard = params_number(&call->params, "shard", 0);
@@ -59,20 +60,41 @@ static void read_named(struct call *call,
     reading_visit_one(call, stream, &wanted, on_record);
 }
 
-static bool on_shown_record(const struct weir_read_record *record, void *context)
+/* `offset` is also that of the decoded part, so that a large record can be read in either form. */
+static void write_decoded(struct call *call, const struct shown_record *shown)
 {
+    struct bytes data = bytes_of(shown->readable.data, shown->readable.data_size);
+    if (shown->problem != NULL) {
+        json_string(&call->json, "decoding_problem", shown->problem);
+    }
+    if (shown->is_data_decoded) {
+        size_t offset = min_u64(params_number(&call->params, "offset", 0), data.size);
+        json_object_begin(&call->json, "decoded");
+        json_number(&call->json, "offset", offset);
+        json_number(&call->json, "total", data.size);
+        json_base64(&call->json, "data_base64",
+                    bytes_of(data.data + offset, min_u64(data.size - offset, PART_BYTES)));
+        json_object_end(&call->json);
+    }
+}
+
+static bool on_shown_record(const struct shown_record *shown, void *context)
+{
+    const struct weir_read_record *record = shown->stored;
     AUTO(buf_release) struct buf plain = {0};
     struct call *call = context;
     struct bytes data = bytes_of(record->data, record->data_size);
     struct record_row row = {0};
     bool is_truncated = false;
-    record_row_fill(&row, record);
+    record_row_fill(&row, shown);
     if (row.is_gzip && params_number(&call->params, "raw", false) == 0) {
         is_truncated = gzip_unpack(data, UNPACKED_BYTES_MAX, &plain) != STATUS_OK;
         data = buf_bytes(&plain);
     }
     size_t offset = min_u64(params_number(&call->params, "offset", 0), data.size);
     record_row_write_head(&row, &call->json);
+    details_write(shown->details, &call->json);
+    write_decoded(call, shown);
     json_number(&call->json, "offset", offset);
     json_number(&call->json, "total", data.size);
     json_bool(&call->json, "truncated", is_truncated);
@@ -99,8 +121,9 @@ static struct response_head begin_download(struct call *call, const char *suffix
                                                   params_text(&call->params, "stream"), suffix)};
 }
 
-static bool on_downloaded_record(const struct weir_read_record *record, void *context)
+static bool on_downloaded_record(const struct shown_record *shown, void *context)
 {
+    const struct weir_read_record *record = shown->stored;
     struct call *call = context;
     struct buf body = {0};
     if (buf_append(&body, record->data, record->data_size) == STATUS_OK) {
@@ -167,11 +190,12 @@ static bool send_piece(struct exporter *exporter)
     return !exporter->piece.failed && !call_is_cancelled(call);
 }
 
-static bool on_exported_record(const struct weir_read_record *record, void *context)
+static bool on_exported_record(const struct shown_record *shown, void *context)
 {
+    const struct weir_read_record *record = shown->stored;
     struct exporter *exporter = context;
     const char *shard = exporter->scan->stream->shards[record->position.shard].id;
-    if (!record_scan_matches(exporter->scan, record)) {
+    if (!record_scan_matches(exporter->scan, shown)) {
         return exporter->call->fault == FAULT_NONE;
     }
     if (exporter->is_csv) {

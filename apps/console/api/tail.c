@@ -45,11 +45,11 @@ struct tail {
     struct newest newest;
 };
 
-static bool on_tailed_record(const struct weir_read_record *record, void *context)
+static bool on_tailed_record(const struct shown_record *shown, void *context)
 {
     struct tail *tail = context;
-    if (record_scan_matches(tail->scan, record)) {
-        newest_offer(&tail->newest, record);
+    if (record_scan_matches(tail->scan, shown)) {
+        newest_offer(&tail->newest, shown);
     }
     return !watch_is_over(tail->watch);
 }
@@ -179,11 +179,11 @@ struct search {
     size_t limit, found, sent;
 };
 
-static bool on_searched_record(const struct weir_read_record *record, void *context)
+static bool on_searched_record(const struct shown_record *shown, void *context)
 {
     struct search *search = context;
-    if (record_scan_matches(search->scan, record)) {
-        record_row_fill(&search->rows[search->found++], record);
+    if (record_scan_matches(search->scan, shown)) {
+        record_row_fill(&search->rows[search->found++], shown);
     }
     return search->found < search->limit && search->scan->reading.bytes < SEARCH_BYTES &&
            search->watch->call->fault == FAULT_NONE;

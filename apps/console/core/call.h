@@ -2,6 +2,7 @@
  * call; the reply is sent when it returns. */
 #pragma once
 
+#include "apps/cli/data/decoder.h"
 #include "apps/console/core/console.h"
 #include "apps/console/core/response.h"
 #include "apps/console/request/reply.h"
@@ -21,6 +22,8 @@ struct call {
     struct params params;
     /* Shorter while a process is missing, so that pages stay quick then. */
     uint64_t deadline_ms;
+
+    struct decoder decoder; /* of the records that it reads */
 
     struct json json; /* inside the reply's object */
     uint64_t as_of_ms;

@@ -2,6 +2,7 @@
 
 #include "base/array.h"
 #include "base/minmax.h"
+#include "base/text.h"
 #include "lib/gzip/gzip.h"
 #include "lib/record/search.h"
 
@@ -26,8 +27,19 @@ struct record_row *record_rows_take(struct call *call, size_t count)
     return rows;
 }
 
-void record_row_fill(struct record_row *row, const struct weir_read_record *record)
+/* Returns the size of the copy, which ends with a whole character. */
+static size_t copy_preview(uint8_t out[PREVIEW_BYTES], const void *text, size_t size)
 {
+    const struct bytes start = utf8_cut(bytes_of(text, size), PREVIEW_BYTES);
+    if (start.size > 0) {
+        memcpy(out, start.data, start.size);
+    }
+    return start.size;
+}
+
+void record_row_fill(struct record_row *row, const struct shown_record *shown)
+{
+    const struct weir_read_record *record = shown->stored, *readable = &shown->readable;
     static const struct record_fields none = {0};
     row->fields = row->fields != NULL ? row->fields : &none;
     AUTO(buf_release) struct buf plain = {0};
@@ -36,7 +48,15 @@ void record_row_fill(struct record_row *row, const struct weir_read_record *reco
     row->is_gzip =
         gzip_is_packed(data) && (gzip_unpack(data, needed, &plain) == STATUS_OK || plain.size > 0);
     data = row->is_gzip ? buf_bytes(&plain) : data;
-    record_fields_read(row->fields, data, row->values);
+    record_fields_read(
+        row->fields, shown->is_data_decoded ? bytes_of(readable->data, readable->data_size) : data,
+        row->values);
+    row->decoded_size = shown->is_data_decoded
+                            ? copy_preview(row->decoded, readable->data, readable->data_size)
+                            : 0;
+    row->decoded_key_size = shown->is_key_decoded
+                                ? copy_preview(row->decoded_key, readable->key, readable->key_size)
+                                : 0;
     row->record = *record;
     row->record.key = row->record.data = NULL;
     row->record.key_size = min_u64(record->key_size, ROW_KEY_BYTES);
@@ -61,6 +81,9 @@ void record_row_write_head(const struct record_row *row, struct json *json)
     json_number(json, "arrival_ms", record->position.arrival_ms);
     json_number(json, "size", record->data_size);
     json_bool(json, "gzip", row->is_gzip);
+    if (row->decoded_key_size > 0) {
+        json_text(json, "decoded_key", bytes_of(row->decoded_key, row->decoded_key_size));
+    }
 }
 
 void record_row_write(const struct record_row *row, struct json *json)
@@ -68,6 +91,9 @@ void record_row_write(const struct record_row *row, struct json *json)
     json_object_begin(json, NULL);
     record_row_write_head(row, json);
     json_base64(json, "preview_base64", bytes_of(row->preview, row->preview_size));
+    if (row->decoded_size > 0) {
+        json_text(json, "decoded_preview", bytes_of(row->decoded, row->decoded_size));
+    }
     record_fields_write(row->fields, row->values, json);
     json_object_end(json);
 }
@@ -82,12 +108,12 @@ static struct record_row *oldest_of(const struct newest *newest)
     return oldest;
 }
 
-void newest_offer(struct newest *newest, const struct weir_read_record *record)
+void newest_offer(struct newest *newest, const struct shown_record *shown)
 {
     bool has_room = newest->count < newest->wanted;
     struct record_row *row = has_room ? &newest->rows[newest->count++] : oldest_of(newest);
-    if (has_room || record_compare(record, &row->record) > 0) {
-        record_row_fill(row, record);
+    if (has_room || record_compare(shown->stored, &row->record) > 0) {
+        record_row_fill(row, shown);
     }
     newest->total++;
 }
@@ -115,14 +141,15 @@ struct descent {
     struct depth *depths; /* by shard number */
 };
 
-static bool on_record(const struct weir_read_record *record, void *context)
+static bool on_record(const struct shown_record *shown, void *context)
 {
+    const struct weir_read_record *record = shown->stored;
     struct descent *descent = context;
     struct weir_read_record *oldest = &descent->depths[record->position.shard].oldest;
     if (record->position.offset < oldest->position.offset) {
         *oldest = *record;
     }
-    newest_offer(descent->newest, record);
+    newest_offer(descent->newest, shown);
     return true;
 }
 

@@ -11,6 +11,9 @@ struct record_row {
     bool is_gzip;
     size_t preview_size;
     uint8_t key[ROW_KEY_BYTES], preview[PREVIEW_BYTES];
+    /* The beginnings of what a schema has decoded; a size of 0: nothing. */
+    size_t decoded_key_size, decoded_size;
+    uint8_t decoded_key[PREVIEW_BYTES], decoded[PREVIEW_BYTES];
     const struct record_fields *fields;
     struct field_value values[FIELDS_MAX];
 };
@@ -18,7 +21,7 @@ struct record_row {
 /* Rows with the columns of the call's parameter `fields`. NULL: the call has failed. */
 struct record_row *record_rows_take(struct call *call, size_t count);
 /* `row` is one of those, or zeroed: then it has no columns. */
-void record_row_fill(struct record_row *row, const struct weir_read_record *record);
+void record_row_fill(struct record_row *row, const struct shown_record *shown);
 /* The members of a RecordHead; and a whole RecordRow. */
 void record_row_write_head(const struct record_row *row, struct json *json);
 void record_row_write(const struct record_row *row, struct json *json);
@@ -30,7 +33,7 @@ struct newest {
     uint64_t total; /* those offered, and those that newest_read() passed over */
 };
 
-void newest_offer(struct newest *newest, const struct weir_read_record *record);
+void newest_offer(struct newest *newest, const struct shown_record *shown);
 void newest_sort(struct newest *newest); /* oldest first */
 
 /* Reads the ranges backwards, those that were written last first, and only as far as their records

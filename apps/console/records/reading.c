@@ -9,6 +9,7 @@ enum {
     SHORT_READ_BYTES = 16 * 1024,
     SHORT_RANGE = 16,
     SHARD_MS = 5000,
+    SCHEMA_MS = 3000,
     TICK_MS = 250,
     GAP_MAX = 16, /* offsets that changes of the leader have taken, one after another */
 };
@@ -136,8 +137,8 @@ static void open_lane(struct lane *lane, struct range *range)
         .uncounted = true};
     lane->range = range;
     lane->state = LANE_OPENING;
-    const struct weir_error error = {
-        .status = weir_reader_open_async(reading->call->client, reading->stream->name, range->shard,
+    const struct weir_error error = {.status = weir_reader_open_detailed_async(
+                                         reading->call->client, reading->stream->name, range->shard,
                                          &options, timeout_ms(reading), on_opened, lane)};
     if (error.status != WEIR_OK) {
         hand_back(lane, &error);
@@ -196,7 +197,7 @@ static void visit(struct lane *lane, const struct weir_read_record *record)
 {
     struct reading *reading = lane->run->reading;
     struct range *range = lane->range;
-    lane->at++;
+    const struct weir_record_details *details = weir_records_details(lane->batch, lane->at++);
     if (record->position.offset == range->next && record->sub_sequence < range->next_sub) {
         return;
     }
@@ -204,7 +205,8 @@ static void visit(struct lane *lane, const struct weir_read_record *record)
     range->next_sub = record->sub_sequence + 1;
     reading->records++;
     reading->bytes += record->key_size + record->data_size;
-    lane->run->is_stopped = !reading->on_record(record, reading->context);
+    const struct shown_record shown = decoder_show(&reading->call->decoder, record, details);
+    lane->run->is_stopped = !reading->on_record(&shown, reading->context);
 }
 
 /* Visits one record, or waits. False: all ranges have ended. */
@@ -240,6 +242,10 @@ void reading_run(struct reading *reading)
                       .wake = PTHREAD_COND_INITIALIZER,
                       .lane_count = min_u64(LANES, reading->range_count)};
     uint64_t tick_ms = clock_steady_ms() + TICK_MS;
+    struct decoder *decoder = &reading->call->decoder;
+    decoder->client = reading->call->client;
+    decoder->wait_ms = SCHEMA_MS;
+    decoder->decodes_keys = true;
     for (size_t i = 0; i < LANES; i++) {
         run.lanes[i].run = &run;
     }
@@ -259,7 +265,7 @@ void reading_run(struct reading *reading)
 
 void reading_visit_one(struct call *call, const struct weir_stream *stream,
                        const struct weir_read_record *at,
-                       bool (*on_record)(const struct weir_read_record *record, void *call))
+                       bool (*on_record)(const struct shown_record *shown, void *call))
 {
     struct range range = {.shard = at->position.shard,
                           .next = at->position.offset,

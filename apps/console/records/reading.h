@@ -1,5 +1,6 @@
 /* Reads ranges of many shards side by side, with the handle of a call's user, on the call's thread.
- * Aggregated records are unpacked. The reads do not count as traffic of the stream. */
+ * Aggregated records are unpacked, and those with a registry's schema are decoded.
+ * The reads do not count as traffic of the stream. */
 #pragma once
 
 #include "apps/console/core/call.h"
@@ -24,7 +25,7 @@ struct reading {
     uint64_t deadline_ms;       /* clock_steady_ms(); 0: none */
     bool is_merged;             /* by arrival time, among the 32 shards that are read at a time */
     /* Either returns false to stop. `on_tick` comes every 250 ms, and may be NULL. */
-    bool (*on_record)(const struct weir_read_record *record, void *context);
+    bool (*on_record)(const struct shown_record *shown, void *context);
     bool (*on_tick)(void *context);
     void *context;
 
@@ -38,7 +39,7 @@ void reading_run(struct reading *reading);
 /* Visits the record at, or just after, the position and sub_sequence of `at`; or fails the call. */
 void reading_visit_one(struct call *call, const struct weir_stream *stream,
                        const struct weir_read_record *at,
-                       bool (*on_record)(const struct weir_read_record *record, void *call));
+                       bool (*on_record)(const struct shown_record *shown, void *call));
 
 /* False for a shard that has expired or has not begun. */
 bool shard_has_log(const struct weir_shard *shard);

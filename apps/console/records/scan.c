@@ -121,13 +121,24 @@ void record_scan_release(struct record_scan *scan)
     weir_stream_free(scan->stream);
 }
 
-bool record_scan_matches(struct record_scan *scan, const struct weir_read_record *record)
+bool record_scan_matches(struct record_scan *scan, const struct shown_record *shown)
 {
-    enum status status = record_filter_test(&scan->filter, record);
+    struct weir_read_record record = shown->readable;
+    if (!bytes_equal(scan->filter.key, bytes_of(record.key, record.key_size))) {
+        record.key = shown->stored->key; /* a filter may name the key in either form */
+        record.key_size = shown->stored->key_size;
+    }
+    enum status status = record_filter_test(&scan->filter, &record);
+    if (status == STATUS_NOT_FOUND && shown->is_data_decoded &&
+        scan->filter.search.condition.path.size == 0) {
+        record.data = shown->stored->data; /* and a pattern may match either form of the data */
+        record.data_size = shown->stored->data_size;
+        status = record_filter_test(&scan->filter, &record);
+    }
     if (status == STATUS_LIMIT) {
         call_fail(scan->reading.call, FAULT_INVALID,
                   "the regular expression takes too long on a record of %zu bytes: simplify it",
-                  record->data_size);
+                  record.data_size);
     }
     return status == STATUS_OK;
 }

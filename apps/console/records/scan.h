@@ -19,6 +19,6 @@ void record_scan_release(struct record_scan *scan);
 
 bool record_scan_wants_shard(const struct record_scan *scan, const struct weir_shard *shard);
 /* May fail the call. */
-bool record_scan_matches(struct record_scan *scan, const struct weir_read_record *record);
+bool record_scan_matches(struct record_scan *scan, const struct shown_record *shown);
 /* The value of `cursor` that continues it; "": all ranges are done. */
 const char *record_scan_cursor(const struct record_scan *scan);

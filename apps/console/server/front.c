@@ -116,6 +116,7 @@ static void *run_job(void *context)
         call_fail(call, FAULT_INVALID, "%s", error.text);
     } else {
         handlers[call->route - api_routes](call);
+        decoder_release(&call->decoder);
     }
     if (is_public) {
         wipe(request->body);

@@ -14,9 +14,9 @@ static const struct handle_kind lease_kind = {"lease", NULL};
 /* The argument of this thread's poll(). NULL while weir_consumer_close() runs the last callbacks. */
 static _Thread_local PyObject *polling;
 
-static PyObject *delivery_new(const char *stream, const struct weir_delivery *delivery)
+static PyObject *delivery_new(const struct weir_lease *lease, const struct weir_delivery *delivery)
 {
-    return Py_BuildValue("Nndiii", records_new(stream, delivery->records, delivery->count),
+    return Py_BuildValue("Nndiii", records_of_lease(lease, delivery),
                          (Py_ssize_t)delivery->behind_records, (double)delivery->behind_ms / 1000,
                          delivery->skipped, delivery->lost, delivery->behind_is_upper_bound);
 }
@@ -43,10 +43,9 @@ static enum weir_processed notify(struct weir_lease *lease, const char *event,
     if (!PyErr_Occurred()) {
         result = PyObject_CallFunction(callback, "sOsIN", event, weir_lease_data(lease),
                                        weir_lease_stream(lease), weir_lease_shard_number(lease),
-                                       delivery != NULL
-                                           ? delivery_new(weir_lease_stream(lease), delivery)
-                                       : start != NULL ? offset_new(start)
-                                                       : none());
+                                       delivery != NULL ? delivery_new(lease, delivery)
+                                       : start != NULL  ? offset_new(start)
+                                                        : none());
     }
     enum weir_processed processed = result == Py_True ? WEIR_PROCESSED : WEIR_FAILED;
     Py_DecRef(result);
@@ -121,14 +120,14 @@ static PyObject *consumer_open(PyObject *Py_UNUSED(module), PyObject *args)
 {
     PyObject *capsule, *streams, *result = NULL;
     uint32_t timeout_ms, gather_ms;
-    int from, auto_checkpoint;
+    int from, auto_checkpoint, details;
     unsigned long long timestamp_ms, prefetch_bytes;
     struct weir_consumer_options options = {.poll = true};
     struct handle *client =
-        PyArg_ParseTuple(args, "OIsO!z(iK)KIpII", &capsule, &timeout_ms, &options.application,
+        PyArg_ParseTuple(args, "OIsO!z(iK)KIpIIp", &capsule, &timeout_ms, &options.application,
                          &PyTuple_Type, &streams, &options.worker, &from, &timestamp_ms,
                          &prefetch_bytes, &options.records_max, &auto_checkpoint,
-                         &options.checkpoint_every_ms, &gather_ms)
+                         &options.checkpoint_every_ms, &gather_ms, &details)
             ? handle_acquire(capsule, &client_kind)
             : NULL;
     const char **names = client != NULL ? names_new(streams) : NULL;
@@ -142,8 +141,8 @@ static PyObject *consumer_open(PyObject *Py_UNUSED(module), PyObject *args)
         options.prefetch_bytes = prefetch_bytes;
         options.checkpoint_self = !auto_checkpoint;
         PyThreadState *thread = PyEval_SaveThread();
-        enum weir_status status =
-            weir_consumer_open(client->object, &options, &processor, timeout_ms, &consumer, &error);
+        enum weir_status status = (details ? weir_consumer_open_detailed : weir_consumer_open)(
+            client->object, &options, &processor, timeout_ms, &consumer, &error);
         PyEval_RestoreThread(thread);
         if (status == WEIR_OK) {
             weir_consumer_gather(consumer, gather_ms);

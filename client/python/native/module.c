@@ -16,6 +16,7 @@ static PyObject *setup(PyObject *Py_UNUSED(module), PyObject *args)
     package.key_name = PyUnicode_InternFromString("key");
     package.stream_name = PyUnicode_InternFromString("stream");
     package.place_name = PyUnicode_InternFromString("_place");
+    package.details_name = PyUnicode_InternFromString("_details");
     weir_set_log(WEIR_LOG_DEBUG, event_log, NULL);
     return PyErr_Occurred() ? NULL : none();
 }

@@ -22,7 +22,8 @@
 /* What the package has given to setup(). */
 struct package {
     PyObject *make_error, *record_type, *log;
-    PyObject *data_name, *key_name, *stream_name, *place_name; /* attributes of a record */
+    PyObject *data_name, *key_name, *stream_name, *place_name,
+        *details_name; /* attributes of a record */
 };
 extern struct package package;
 
@@ -51,8 +52,10 @@ int place_parse(PyObject *bytes, void *out);
 
 /* A tuple of up to two shard numbers. */
 PyObject *parents_new(const uint32_t parents[2], uint32_t count);
-/* A list of weir.Record, with copies of the data. */
-PyObject *records_new(const char *stream, const struct weir_read_record *records, size_t count);
+/* A list of weir.Record, with copies of the data and of any details. */
+PyObject *records_of_reader(const char *stream, const struct weir_records *read, size_t first,
+                            size_t count);
+PyObject *records_of_lease(const struct weir_lease *lease, const struct weir_delivery *delivery);
 /* Appends `item`, which may be NULL, and takes its reference. On failure *list becomes NULL. */
 void append_or_clear(PyObject **list, PyObject *item);
 

@@ -27,12 +27,12 @@ static PyObject *reader_open(PyObject *Py_UNUSED(module), PyObject *args)
     PyObject *capsule, *callback;
     const char *stream;
     uint32_t timeout_ms, shard;
-    int from, confirm_tip;
+    int from, confirm_tip, details;
     unsigned long long timestamp_ms;
     struct weir_reader_options options = {.deaggregate = true};
-    struct handle *client = PyArg_ParseTuple(args, "OIsI(iKz)IpO", &capsule, &timeout_ms, &stream,
+    struct handle *client = PyArg_ParseTuple(args, "OIsI(iKz)IppO", &capsule, &timeout_ms, &stream,
                                              &shard, &from, &timestamp_ms, &options.sequence_number,
-                                             &options.read_bytes, &confirm_tip, &callback)
+                                             &options.read_bytes, &confirm_tip, &details, &callback)
                                 ? handle_acquire(capsule, &client_kind)
                                 : NULL;
     struct event *event = client != NULL ? event_new(callback, take_reader) : NULL;
@@ -44,8 +44,9 @@ static PyObject *reader_open(PyObject *Py_UNUSED(module), PyObject *args)
     options.from = (enum weir_from)from;
     options.timestamp_ms = timestamp_ms;
     options.confirm_tip = confirm_tip;
-    return event_started(event, weir_reader_open_async(client->object, stream, shard, &options,
-                                                       timeout_ms, on_opened, event));
+    return event_started(
+        event, (details ? weir_reader_open_detailed_async : weir_reader_open_async)(
+                   client->object, stream, shard, &options, timeout_ms, on_opened, event));
 }
 
 /* ---- reading ---- */
@@ -137,7 +138,7 @@ static PyObject *copy_records(PyObject *Py_UNUSED(module), PyObject *args)
         return NULL;
     }
     return first < read->count
-               ? records_new(stream, read->records + first, min_u64(most, read->count - first))
+               ? records_of_reader(stream, read, first, min_u64(most, read->count - first))
                : PyList_New(0);
 }
 

@@ -137,7 +137,32 @@ static bool set_attribute(PyObject *object, PyObject *name, PyObject *value)
     return is_set;
 }
 
-static PyObject *record_new(PyObject *stream, const struct weir_read_record *from)
+static PyObject *bytes_or_none(const uint8_t *data, size_t size)
+{
+    return data != NULL ? PyBytes_FromStringAndSize((const char *)data, (Py_ssize_t)size) : none();
+}
+
+/* A tuple, of which Record.details makes a weir.Details on demand. */
+static PyObject *details_new(const struct weir_record_details *details)
+{
+    PyObject *headers = PyList_New(0);
+    struct weir_header header;
+    for (size_t cursor = 0; headers != NULL && weir_next_header(details, &cursor, &header);) {
+        append_or_clear(&headers, Py_BuildValue("NN",
+                                                PyUnicode_DecodeUTF8((const char *)header.name,
+                                                                     (Py_ssize_t)header.name_size,
+                                                                     "surrogateescape"),
+                                                bytes_or_none(header.value, header.value_size)));
+    }
+    return headers == NULL
+               ? NULL
+               : Py_BuildValue("NNLiLN", bytes_or_none(details->key, details->key_size), headers,
+                               (long long)details->created_ms, (int)details->partition,
+                               (long long)details->offset, PyBool_FromLong(details->is_tombstone));
+}
+
+static PyObject *record_new(PyObject *stream, const struct weir_read_record *from,
+                            const struct weir_record_details *details)
 {
     const struct place place = {from->position, from->sub_sequence, from->aggregated};
     PyObject *record = PyType_GenericAlloc((PyTypeObject *)package.record_type, 0);
@@ -148,7 +173,8 @@ static PyObject *record_new(PyObject *stream, const struct weir_read_record *fro
         set_attribute(record, package.key_name,
                       PyUnicode_DecodeUTF8((const char *)from->key, (Py_ssize_t)from->key_size,
                                            "surrogateescape")) &&
-        set_attribute(record, package.place_name, place_new(&place))) {
+        set_attribute(record, package.place_name, place_new(&place)) &&
+        (details == NULL || set_attribute(record, package.details_name, details_new(details)))) {
         PyObject_GC_UnTrack(record); /* bytes and text make no cycles */
         return record;
     }
@@ -156,12 +182,25 @@ static PyObject *record_new(PyObject *stream, const struct weir_read_record *fro
     return NULL;
 }
 
-PyObject *records_new(const char *stream, const struct weir_read_record *records, size_t count)
+PyObject *records_of_reader(const char *stream, const struct weir_records *read, size_t first,
+                            size_t count)
 {
     PyObject *name = text_new(stream);
     PyObject *list = name != NULL ? PyList_New(0) : NULL;
-    for (size_t i = 0; list != NULL && i < count; i++) {
-        append_or_clear(&list, record_new(name, &records[i]));
+    for (size_t i = first; list != NULL && i < first + count; i++) {
+        append_or_clear(&list, record_new(name, &read->records[i], weir_records_details(read, i)));
+    }
+    Py_DecRef(name);
+    return list;
+}
+
+PyObject *records_of_lease(const struct weir_lease *lease, const struct weir_delivery *delivery)
+{
+    PyObject *name = text_new(weir_lease_stream(lease));
+    PyObject *list = name != NULL ? PyList_New(0) : NULL;
+    for (size_t i = 0; list != NULL && i < delivery->count; i++) {
+        append_or_clear(&list,
+                        record_new(name, &delivery->records[i], weir_lease_details(lease, i)));
     }
     Py_DecRef(name);
     return list;

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from ._programs import BIN, Cluster, dev, run_weir, run_weirctl
 
 __all__ = [
-    "Client", "Credentials", "Stream", "Shard", "Producer", "ProducerStats", "PutFuture", "Position", "Record", "Reader",
+    "Client", "Credentials", "Stream", "Shard", "Producer", "ProducerStats", "PutFuture", "Position", "Record", "Details", "Reader",
     "Consumer", "ConsumerStats", "Batch", "Lease", "LeaseState", "Redeliver",
     "Error", "BufferFullError", "ClosedError", "DeadlineError", "DeliveryError", "DeniedError", "ExistsError", "FencedError", "InvalidError",
     "NotFoundError", "UnavailableError", "UncertainError",
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from ._native import __version__ as __version__
     from ._producer import Producer, ProducerStats, PutFuture
     from ._reader import Reader
-    from ._values import Position, Record, Shard, Stream
+    from ._values import Details, Position, Record, Shard, Stream
 else:
     def __getattr__(name: str) -> object:
         """Loads the client on first use. The commands and every run of pytest import this module, and do not need it."""

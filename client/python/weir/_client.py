@@ -127,11 +127,11 @@ class Client(Resource):
         return self._adopt(Producer(open_handle, stream, self))
 
     def reader(self, stream: str, *, start: Start = "trim-horizon", follow: bool = True, shard: int | None = None,
-               after: str | None = None) -> Reader:
+               after: str | None = None, details: bool = False) -> Reader:
         """Opens a reader of the whole stream, or only of `shard`. Without `follow`, it ends once it has read what is there now.
 
         `start` is the oldest record, what is put from now on, or a time. Instead, `after` may give a sequence number: then it
-        reads the rest of that record's shard."""
+        reads the rest of that record's shard. With `details`, each record has Record.details."""
         kind, timestamp_ms = starting_point(start)
         if after is not None:
             own = _native.shard_of(after)
@@ -140,12 +140,13 @@ class Client(Resource):
             kind, shard = AFTER_SEQUENCE_NUMBER, own
         described, tips = self._describe(stream, not follow)
         shards: tuple[Shard, ...] | int = described.shards if shard is None else integer("shard", shard, low=0)
-        return self._adopt(Reader(self._connection, self._timeout_ms, stream, shards, (kind, timestamp_ms, after), follow, tips))
+        return self._adopt(Reader(self._connection, self._timeout_ms, stream, shards, (kind, timestamp_ms, after), follow, tips, details))
 
     def consumer(self, streams: str | Iterable[str], *, application: str, start: Start = "trim-horizon", worker: str | None = None,
                  auto_checkpoint: bool = True, checkpoint_interval: float = 1.0, max_records: int | None = None,
                  prefetch_bytes: int = 64 * MIB, linger: float = 0.0, follow: bool = True,
-                 dead_letter_queue: str | None = None, dead_letter_stream: str | None = None, attempts: int | None = None) -> Consumer:
+                 dead_letter_queue: str | None = None, dead_letter_stream: str | None = None, attempts: int | None = None,
+                 details: bool = False) -> Consumer:
         """Joins `application` as a worker, and creates the application if it is new. Call run() next.
 
         `start` applies only to streams that the application has never read. With `auto_checkpoint`, processed batches are
@@ -156,11 +157,13 @@ class Client(Resource):
         other shard is left without a worker.
 
         A record that has failed alone `attempts` times (3), by Redeliver or an exception of run()'s `retry_on`, is sent to
-        `dead_letter_queue` or `dead_letter_stream`, and its shard goes on. Without either, the record is retried for ever."""
+        `dead_letter_queue` or `dead_letter_stream`, and its shard goes on. Without either, the record is retried for ever.
+
+        With `details`, each record has Record.details."""
         handle = self._call(_native.consumer_open, application, (streams,) if isinstance(streams, str) else tuple(streams), worker,
                             starting_point(start), integer("prefetch_bytes", prefetch_bytes, high=2**48),
                             0 if max_records is None else integer("max_records", max_records), auto_checkpoint,
-                            milliseconds("checkpoint_interval", checkpoint_interval), milliseconds("linger", linger) if linger else 0)
+                            milliseconds("checkpoint_interval", checkpoint_interval), milliseconds("linger", linger) if linger else 0, details)
         if not follow:
             _native.consumer_stop_at_tip(handle)
         consumer = self._adopt(Consumer(handle, application, auto_checkpoint, self))

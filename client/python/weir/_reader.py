@@ -52,9 +52,9 @@ class Reader(Resource):
     `gaps` counts the places where records had expired or were lost before they were read. Each is also logged."""
 
     def __init__(self, connection: Callable[[], _native.Handle], timeout_ms: int, stream: str, shards: tuple[Shard, ...] | int,
-                 start: tuple[int, int, str | None], follow: bool, tips: dict[int, int]) -> None:
+                 start: tuple[int, int, str | None], follow: bool, tips: dict[int, int], details: bool) -> None:
         self.stream, self.gaps = stream, 0
-        self._connection, self._timeout_ms, self._follow = connection, timeout_ms, follow
+        self._connection, self._timeout_ms, self._follow, self._details = connection, timeout_ms, follow, details
         self._tips = tips  # without them, a reader that is slower than the producers would never end
         self._inbox = _Inbox()
         self._records: collections.deque[Record] = collections.deque()
@@ -146,7 +146,7 @@ class Reader(Resource):
 
     def _open_shard(self, shard: int, start: tuple[int, int, str | None], done: Callable[[Any, Error | None], None]) -> None:
         self._open[shard] = None
-        _native.reader_open(self._connection(), self._timeout_ms, self.stream, shard, start, self._read_bytes, not self._follow, done)
+        _native.reader_open(self._connection(), self._timeout_ms, self.stream, shard, start, self._read_bytes, not self._follow, self._details, done)
 
     def _open_child(self, shard: int) -> None:
         self._open_shard(shard, self._child_start, functools.partial(self._inbox.add, shard))

@@ -62,23 +62,52 @@ class Position:
         return f"<weir.Position shard={self.shard} sequence_number={self.sequence_number}>"
 
 
+@dataclass(frozen=True)
+class Details:
+    """A record as Kafka's consumers see it. If no Kafka producer wrote it, it has its partition key, its arrival time and no headers.
+
+    Outside a Kafka topic, `partition` and `offset` are the record's shard and offset. They are None for a record from before its stream
+    became a topic. `created_ms` is in Unix milliseconds. A tombstone is a record whose value was null, and not only empty."""
+    key: bytes | None = None
+    headers: tuple[tuple[str, bytes | None], ...] = ()
+    created_ms: int | None = None
+    partition: int | None = None
+    offset: int | None = None
+    is_tombstone: bool = False
+
+    def header(self, name: str) -> bytes | None:
+        """The value of the last header with this name. None if there is no such header, or its value is null."""
+        return dict(self.headers).get(name)
+
+
 class Record(Position):
     """A record that was read. Bytes of a key that are not UTF-8 are kept, as with errors="surrogateescape".
 
     The constructor is for unit tests. Text is encoded as UTF-8, and the default timestamp is now."""
-    __slots__ = ("data", "key", "stream")
+    __slots__ = ("_details", "data", "key", "stream")
     data: bytes
     key: str
     stream: str
+    _details: Details | tuple[bytes | None, list[tuple[str, bytes | None]], int, int, int, bool] | None
 
     def __init__(self, data: bytes | str = b"", key: str = "key", *, stream: str = "stream", shard: int = 0, offset: int = 0,
-                 subsequence_number: int = 0, timestamp: datetime | None = None) -> None:
+                 subsequence_number: int = 0, timestamp: datetime | None = None, details: Details | None = None) -> None:
         arrival_ms = ((timestamp or datetime.now(timezone.utc)).astimezone() - EPOCH) // timedelta(milliseconds=1)
         if not (0 <= shard < 2**31 and 0 <= offset < 2**63 and 0 <= subsequence_number < 2**31 and arrival_ms >= 0):
             raise InvalidError("shard, offset, subsequence_number or timestamp is out of range")
         super().__init__(_native.make_place(shard, offset, subsequence_number, arrival_ms))
         self.data = data.encode(errors="surrogateescape") if isinstance(data, str) else bytes(memoryview(data))
-        self.key, self.stream = key, stream
+        self.key, self.stream, self._details = key, stream, details
+
+    @property
+    def details(self) -> Details | None:
+        """None unless the reader or consumer was opened with details=True, and the brokers are newer than release 1.2."""
+        details = getattr(self, "_details", None)
+        if isinstance(details, tuple):
+            key, headers, *numbers, is_tombstone = details
+            created_ms, partition, offset = (number if number >= 0 else None for number in numbers)
+            details = self._details = Details(key, tuple(headers), created_ms, partition, offset, is_tombstone)
+        return details
 
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, Record):

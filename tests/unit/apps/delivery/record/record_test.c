@@ -270,6 +270,8 @@ TEST(a_tombstone_takes_its_key_from_the_partition_key)
                         "{\"a\":1,\"b\":\"x\",\"__deleted\":true}");
     assert_string_equal(deletion_by("id", "\"a\""), "{\"id\":\"a\",\"__deleted\":true}");
     assert_non_null(strstr(deletion_by("id", "\2a"), "because its key is binary"));
+    assert_non_null(strstr(deletion_by("id", "\n\1a"), "because its key is binary"));
+    assert_string_equal(deletion_by("id", "\tab"), "{\"id\":\"\\tab\",\"__deleted\":true}");
     assert_non_null(strstr(deletion_by("email", "{\"id\":7}"), "lacks the unique key email"));
     assert_non_null(strstr(deletion_by("a,b", "7"), "a JSON object with all unique keys"));
 }

@@ -28,6 +28,7 @@ const BLANK = {
   table: "",
   index: "",
   unique_keys: "",
+  metadata: "",
   partition_by: "",
 };
 type Values = typeof BLANK;
@@ -70,7 +71,7 @@ function argsOf(type: string, values: Values) {
     ...(type === "function" ? { invoke: target } : { target, through }),
     ...(place && { [place]: values[place] }),
     ...(storesObjects(type) ? { prefix, compression, partition, columns } : { backup, backup_bucket }),
-    ...(hasKeys(type) && { columns, unique_keys: values.unique_keys }),
+    ...(hasKeys(type) && { columns, unique_keys: values.unique_keys, metadata: values.metadata }),
     ...(type === "iceberg" && { partition_by: values.partition_by }),
     from,
     interval,
@@ -127,6 +128,12 @@ function TableFields({ form: { bind }, type }: FormProps & { type: string }) {
         />
         {iceberg && <Field label="Partition by" placeholder="day(ts), region" {...bind("partition_by")} />}
       </div>
+      <Field
+        label="Metadata columns"
+        placeholder="id=key, sent=create-time"
+        hint="Columns from each record's key, headers, create time or offset"
+        {...bind("metadata")}
+      />
     </>
   );
 }

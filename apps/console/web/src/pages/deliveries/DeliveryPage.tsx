@@ -95,6 +95,7 @@ function Settings({ delivery: { name, definition } }: { delivery: Delivery }) {
           Bucket: definition.bucket ?? false,
           Table: definition.table ?? false,
           "Unique keys": definition.unique_keys ?? false,
+          "Metadata columns": definition.metadata ?? false,
           Partitions: definition.partition_by ?? false,
           Prefix: definition.prefix ?? false,
           "Error prefix": definition.error_prefix ?? false,

@@ -1,12 +1,12 @@
 import { useMemo, useState } from "react";
 import { urlOf } from "@/api/client";
 import { pageOf } from "@/api/subjects";
-import type { RecordPart } from "@/api/types";
+import type { DecodedPart, RecordDetails, RecordPart } from "@/api/types";
 import { ONCE, useApi } from "@/api/useApi";
-import { fromBase64 } from "@/lib/bytes";
+import { fromBase64, hex } from "@/lib/bytes";
 import { bytes } from "@/lib/format";
 import { path, withQuery } from "@/lib/router";
-import { visible } from "@/lib/text";
+import { sentence, visible } from "@/lib/text";
 import { optionalNumber } from "@/ui/Action";
 import { LongId } from "@/ui/Copy";
 import { Icon } from "@/ui/Icon";
@@ -19,9 +19,40 @@ import { Notice } from "@/ui/Status";
 import { Time } from "@/ui/Time";
 import { PutRecord } from "./PutRecord";
 
-function Data({ part: { data_base64, offset, total }, onSeek }: { part: RecordPart; onSeek(offset: number): void }) {
+function Data({ part: { data_base64, offset, total }, onSeek }: { part: DecodedPart; onSeek(offset: number): void }) {
   const data = useMemo(() => fromBase64(data_base64), [data_base64]);
   return <Payload data={data} offset={offset} size={total} onSeek={onSeek} />;
+}
+
+/** A key, or a header's name or value. Only one of the arguments is set, or none for null. */
+function Bytes({ text, base64 }: { text?: string | null; base64?: string }) {
+  if (base64 !== undefined) return <code>{hex(fromBase64(base64))}</code>;
+  return typeof text === "string" ? <code>{visible(text)}</code> : <span className="tag">null</span>;
+}
+
+function Headers({ headers }: Pick<RecordDetails, "headers">) {
+  return (
+    <>
+      {[...headers.entries()].map(([place, header]) => (
+        <div key={place}>
+          <Bytes text={header.name} base64={header.name_base64} />: <Bytes text={header.value} base64={header.value_base64} />
+        </div>
+      ))}
+    </>
+  );
+}
+
+/** Facts that only repeat the partition key or the arrival are left out. */
+function detailFacts({ details, decoded_key, partition_key, arrival_ms }: RecordPart) {
+  if (!details) return {};
+  const { key, key_base64, headers, created_ms, partition, offset, tombstone } = details;
+  return {
+    Key: decoded_key ? <Bytes text={decoded_key} /> : key !== partition_key && <Bytes text={key} base64={key_base64} />,
+    Headers: headers.length > 0 && <Headers headers={headers} />,
+    Created: created_ms !== null && created_ms !== arrival_ms && <Time ms={created_ms} to="exact" />,
+    Position: offset !== null && `Partition ${partition}, offset ${offset}`,
+    Value: tombstone && "null (a tombstone)",
+  };
 }
 
 function Head({ stream, record }: { stream: string; record: RecordPart }) {
@@ -37,6 +68,7 @@ function Head({ stream, record }: { stream: string; record: RecordPart }) {
       <Facts
         facts={{
           "Partition key": <code>{visible(key)}</code>,
+          ...detailFacts(record),
           Arrived: <Time ms={record.arrival_ms} to="exact" />,
           Shard: <Link to={path`/streams/${stream}/shards?shard=${shard}`}>Shard {shard}</Link>,
           "Sequence number": <LongId id={sequence} what="sequence number" />,
@@ -77,7 +109,8 @@ function Details({ stream, id }: { stream: string; id: string }) {
           {record.truncated && (
             <Notice tone="warning">Unpacking stopped after {bytes(record.total)}. The download is complete.</Notice>
           )}
-          <Data part={record} onSeek={setOffset} />
+          {record.decoding_problem && <Notice tone="warning">{sentence(record.decoding_problem)}</Notice>}
+          <Data part={record.decoded ?? record} onSeek={setOffset} />
         </>
       )}
     </Loaded>

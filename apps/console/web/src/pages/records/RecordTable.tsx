@@ -12,8 +12,8 @@ const PREVIEW_BYTES = 256;
 
 const Preview = memo(({ record }: { record: RecordRow }) => {
   const data = fromBase64(record.preview_base64);
-  const text = decode(data, data.length >= PREVIEW_BYTES);
-  const tags = [record.gzip && "gzip", text === null && "binary", text === "" && "empty"].filter(Boolean);
+  const text = record.decoded_preview ?? decode(data, data.length >= PREVIEW_BYTES);
+  const tags = [record.gzip && "gzip", record.decoded_preview && "decoded", text === null && "binary", text === "" && "empty"].filter(Boolean);
   return (
     <>
       {tags.length > 0 && <span className="tag">{tags.join(", ")}</span>}
@@ -24,7 +24,7 @@ const Preview = memo(({ record }: { record: RecordRow }) => {
 
 const COLUMNS: Column<RecordRow>[] = [
   { title: "Shard", width: 56, kind: "number", minor: true, cell: (record) => record.shard },
-  { title: "Key", width: 168, kind: "data", minor: true, cell: (record) => record.partition_key },
+  { title: "Key", width: 168, kind: "data", minor: true, cell: (record) => record.decoded_key ?? record.partition_key },
   { title: "Size", width: 80, kind: "number", minor: true, cell: (record) => bytes(record.size) },
 ];
 
