@@ -1,5 +1,6 @@
 /* A payload that is JSON already. It is copied, but for the values that Kafka Connect's converter has
  * encoded: times as numbers, and decimals and bytes in base64. It is not validated against the schema. */
+#include "base/array.h"
 #include "base/cleanup.h"
 #include "base/text.h"
 #include "lib/record/scalar.h"
@@ -38,18 +39,11 @@ static bool convert_scaled_decimal(struct serde_output *o, struct bytes object)
     return convert_base64(o, digits, true, scale);
 }
 
-/* Members mostly come in the schema's order, so the search begins at *next. NULL: it has no field. */
-static const struct serde_field *property_named(const struct serde_type *type, struct bytes name,
-                                                uint32_t *next)
+/* NULL: there is none. */
+static const struct serde_field *property_named(const struct serde_type *type, struct bytes name)
 {
-    for (uint32_t tried = 0; tried < type->count; tried++) {
-        const struct serde_field *field = &type->fields[*next];
-        *next = (*next + 1) % type->count;
-        if (bytes_equal(field->name, name)) {
-            return field;
-        }
-    }
-    return NULL;
+    ARRAY_SEARCH(uint32_t, at, type->count, serde_compare_names(type->sorted[at]->name, name) < 0);
+    return at < type->count && bytes_equal(type->sorted[at]->name, name) ? type->sorted[at] : NULL;
 }
 
 /* NOLINTBEGIN(misc-no-recursion): at most SERDE_DEPTH_MAX deep */
@@ -65,13 +59,12 @@ static bool convert_json_items(struct serde_output *o, const struct serde_type *
     const uint8_t *copied = whole.data;
     struct scan_string name = {0};
     struct bytes value;
-    uint32_t next = 0;
     if (!output_descend(o)) {
         return false;
     }
     for (; (type->kind == KIND_ARRAY || scan_name(&json, &name)) && scan_value(&json, &value);
          (void)json_take(&json, ',')) {
-        const struct serde_field *field = property_named(type, name.raw, &next);
+        const struct serde_field *field = property_named(type, name.raw);
         const struct serde_type *item = field != NULL ? field->type : type->item;
         if (item == NULL) {
             continue;

@@ -1,5 +1,6 @@
 /* Compiles a JSON Schema, only for the types that it states. Where it allows several types, or cannot be
  * followed, the type is KIND_UNDEFINED and values decide. */
+#include "base/array.h"
 #include "lib/serde/types.h"
 
 /* Steps bound the time that searches through long lists of definitions take. */
@@ -109,6 +110,25 @@ static enum serde_kind json_scalar_kind(const struct node *schema, struct bytes 
                                                  : KIND_UNDEFINED;
 }
 
+static int compare_properties(const void *a, const void *b)
+{
+    return serde_compare_names((*(const struct serde_field *const *)a)->name,
+                               (*(const struct serde_field *const *)b)->name);
+}
+
+static bool json_sort_properties(struct serde_compiler *c, struct serde_type *type)
+{
+    type->sorted = arena_take(c->arena, (type->count + 1) * sizeof(*type->sorted));
+    if (type->sorted == NULL) {
+        return compiler_lacks_memory(c);
+    }
+    for (uint32_t i = 0; i < type->count; i++) {
+        type->sorted[i] = &type->fields[i];
+    }
+    array_sort(type->sorted, type->count, sizeof(*type->sorted), compare_properties);
+    return true;
+}
+
 /* NOLINTBEGIN(misc-no-recursion): at most JSON_SCHEMA_DEPTH_MAX deep */
 
 static struct serde_type *json_read_type(struct json_compiler *j, struct json_place place);
@@ -155,7 +175,7 @@ static bool json_read_properties(struct json_compiler *j, struct json_place plac
     type->fields = fields;
     type->count = (uint32_t)(at - fields);
     type->kind = type->count > 0 ? KIND_RECORD : KIND_UNDEFINED;
-    return true;
+    return json_sort_properties(j->c, type);
 }
 
 static bool json_read_parts(struct json_compiler *j, struct json_place place,

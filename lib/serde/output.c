@@ -131,7 +131,9 @@ static char *put_usual_real(char *to, double number, bool is_float)
         uint128 below = scaled & mask, error = below < half ? below : mask + 1 - below;
         /* The lower neighbour of a power of two is half as far away. */
         if ((fraction == 0 ? 4 * error : 2 * error) < distance) {
-            return put_scaled(to, number < 0, (uint64_t)((scaled + half) >> shift), places);
+            uint64_t digits = (uint64_t)(scaled >> shift);
+            digits += below > half || (below == half && digits % 2 == 1);
+            return put_scaled(to, number < 0, digits, places);
         }
     }
     return NULL;

@@ -110,8 +110,8 @@ static inline const struct serde_field *field_numbered(const struct serde_type *
         type->fields[number - 1].number == number) {
         return &type->fields[number - 1];
     }
-    ARRAY_SEARCH(uint32_t, at, type->count, type->by_number[at]->number < number);
-    return at < type->count && type->by_number[at]->number == number ? type->by_number[at] : NULL;
+    ARRAY_SEARCH(uint32_t, at, type->count, type->sorted[at]->number < number);
+    return at < type->count && type->sorted[at]->number == number ? type->sorted[at] : NULL;
 }
 
 static bool wire_fits(struct protobuf_decoder *d, const struct serde_type *type, unsigned wire)

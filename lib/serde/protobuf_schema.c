@@ -199,19 +199,19 @@ static bool protobuf_end_type(struct protobuf_parser *p, const struct protobuf_b
 {
     struct serde_type *type = body->type;
     type->fields = arena_take(p->c->arena, (body->count + 1) * sizeof(*type->fields));
-    type->by_number = arena_take(p->c->arena, (body->count + 1) * sizeof(*type->by_number));
-    if (type->fields == NULL || type->by_number == NULL) {
+    type->sorted = arena_take(p->c->arena, (body->count + 1) * sizeof(*type->sorted));
+    if (type->fields == NULL || type->sorted == NULL) {
         return compiler_lacks_memory(p->c);
     }
     for (; type->count < body->count; type->count++) {
         type->fields[type->count] = body->fields[type->count];
-        type->by_number[type->count] = &type->fields[type->count];
+        type->sorted[type->count] = &type->fields[type->count];
     }
-    array_sort(type->by_number, type->count, sizeof(*type->by_number), compare_numbers);
+    array_sort(type->sorted, type->count, sizeof(*type->sorted), compare_numbers);
     for (uint32_t i = 1; type->kind == KIND_RECORD && i < type->count; i++) {
-        if (type->by_number[i]->number == type->by_number[i - 1]->number) {
+        if (type->sorted[i]->number == type->sorted[i - 1]->number) {
             return compiler_fail(p->c, "%.120s has two fields with the number %d",
-                                 (const char *)type->name.data, type->by_number[i]->number);
+                                 (const char *)type->name.data, type->sorted[i]->number);
         }
     }
     return true;

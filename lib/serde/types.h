@@ -77,6 +77,7 @@ struct serde_type {
     const struct serde_logical *logical; /* or NULL */
     struct bytes name;                   /* the full one, with a zero behind it; or empty */
     struct serde_field *fields;
+    const struct serde_field **sorted; /* Protobuf's by number, and JSON's by name */
     uint32_t count;
     uint32_t size; /* of a fixed */
     int32_t precision, scale;
@@ -86,7 +87,6 @@ struct serde_type {
     enum serde_wire wire;
     bool is_zigzag, is_map_entry;
     uint32_t oneofs;
-    const struct serde_field **by_number;
     struct serde_type *entry;                 /* of a map: a message of the key and the value */
     struct serde_type *first_inner, *sibling; /* messages, in the order of their declaration */
 
@@ -150,6 +150,13 @@ static inline bool serde_is(struct bytes text, const char *word)
 struct bytes serde_member(const struct node *object, const char *name);
 /* Of an integer of 32 bits; otherwise `fallback`. */
 int32_t serde_integer(struct bytes text, int32_t fallback);
+/* Orders names by their size, and then by their bytes. */
+static inline int serde_compare_names(struct bytes a, struct bytes b)
+{
+    return a.size != b.size ? (a.size > b.size) - (a.size < b.size)
+                            : memcmp(a.data, b.data, a.size);
+}
+
 /* What follows the last dot. */
 struct bytes serde_last_name(struct bytes name);
 

@@ -82,6 +82,7 @@ weir_fuzz(text LINK client_cli client_multilang client_bootstrap controller_serv
 weir_fuzz(sql LINK sql_task)
 weir_fuzz(application LINK analytics_configuration)
 weir_fuzz(files LINK record_file)
+weir_fuzz(serde LINK serde)
 weir_fuzz(rows LINK delivery_database)
 weir_fuzz(iceberg LINK delivery_iceberg)
 weir_fuzz(parquet LINK delivery_parquet)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes the seeds of the HTTP, JSON, CBOR, SigV4, token, event stream, command, metadata and text targets:
+"""Writes the seeds of the HTTP, JSON, CBOR, SigV4, token, event stream, command, metadata, schema and text targets:
 tests/fuzz/corpus/TARGET/NAME.
 
 Only what is worth a start is kept; libFuzzer finds the rest. Run it again after api.def got an operation, or command.proto a
@@ -288,7 +288,40 @@ def write_producers():
     write("producers", "forgotten", version_3 + struct.pack("<I", 0) + no_tokens)
 
 
+# ---- a registry's schemas ----
+
+def serde_seeds():
+    def record(name, **fields):
+        return {"type": "record", "name": name, "fields": [{"name": field, "type": kind, "default": 1} for field, kind in fields.items()]}
+
+    def seed(name, language, schema, reference, payload, header=b"\0\0\0\0\7"):
+        texts = [text if isinstance(text, str) else json.dumps(text, separators=(",", ":")) for text in (schema, reference)]
+        write("serde", name, (language + "\0".join(texts) + "\0").encode() + header + payload)
+
+    decimal = {"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": 2}
+    seed("avro-scalars", "A", record("a.R", b="boolean", f="float", d="double", m=decimal, t={"type": "long", "logicalType": "timestamp-micros"},
+                                     e={"type": "enum", "name": "E", "symbols": ["X"]},
+                                     p={"type": "fixed", "name": "P", "size": 12, "logicalType": "duration"}),
+         "", b"\1" + struct.pack("<fd", 1.5, 0.1) + b"\4\4\xd2\x7f\0" + bytes(12))
+    seed("avro-envelope", "A", record("E", before=["null", "V"], after=["null", "V"], op="string"),
+         record("V", next=["null", "V", "int"], tags={"type": "map", "values": {"type": "array", "items": "null"}}), b"\0\2\4\2\2\2k\4\0\0\2c")
+    seed("avro-glue", "A", record("V", scale="int", value="bytes") | {"connect.name": "io.debezium.data.VariableScaleDecimal"}, "",
+         zlib.compress(b"\4\2\7"), b"\3\5" + bytes(16))
+    seed("proto3", "P", 'syntax="proto3";package p;message M{repeated sint32 a=1;map<int32,M> b=2;oneof o{E c=3;double d=4;}message N{}}',
+         "package p;enum E{A=0;B=-1;}", b"\0\x0a\2\1\2\x12\6\x08\1\x12\2\x18\0\x21" + struct.pack("<d", 2.5))
+    seed("proto2", "P", "message M{message N{repeated group G=1{optional fixed32 n=2[default=1];}}/**/reserved 5;}", "",
+         b"\4\0\0\x0b\x15abcd\x0c")
+    seed("proto-known", "P", 'package google.protobuf;message M{Timestamp t=1;Struct s=2;type.Date d=3;Duration u=5;type.TimeOfDay o=6;'
+         'confluent.type.Decimal m=4[(f)={params:[{key:"scale",value:"2"}]}];}', "",
+         b"\0\x0a\4\x08\1\x10\1\x12\x09\x0a\7\x0a\1k\x12\2\x20\1\x1a\0\x22\5\x0a\1\7\x18\2\x2a\0\x32\0", b"\3\0" + bytes(16))
+    seed("json", "J", {"allOf": [{"$ref": "r#/d"}], "properties": {
+        "a": {"type": "array", "items": {"oneOf": [{"type": "null"}, {"type": "integer", "title": "io.debezium.time.Date"}]}},
+        "m": {"type": "object", "additionalProperties": {"$ref": "#"}}}},
+         {"d": {"properties": {"b": {"type": ["string"], "connect.type": "bytes"}}}}, b'{"a":[1,null],"m":{"k":{"b":"Pw=="}}}')
+
+
 def main():
+    serde_seeds()
     write_producers()
     write_kafka_batches()
     write_iceberg()
