@@ -45,6 +45,18 @@ static const char *hook_fence(void *context)
                                                   : site_refusal(settings);
 }
 
+static struct shard_handover hook_handover(void *context)
+{
+    const Weir__ClusterSettings *settings =
+        route_settings(((const struct group *)context)->loop->view.route);
+    if (!site_handover_has_reached(settings, SITE_HANDOVER(DRAINING))) {
+        return (struct shard_handover){0};
+    }
+    return (struct shard_handover){.id = site_handover(settings)->id,
+                                   .is_frozen =
+                                       site_handover_has_reached(settings, SITE_HANDOVER(FROZEN))};
+}
+
 static uint64_t hook_skipped_end(void *context, uint64_t shard, uint64_t offset)
 {
     const struct route *route = ((const struct group *)context)->loop->view.route;
@@ -142,6 +154,7 @@ const struct shards_hooks group_shards_hooks = {
     .skipped_end = hook_skipped_end,
     .retention = hook_retention,
     .fence = hook_fence,
+    .handover = hook_handover,
     .expiry_ms = hook_expiry_ms,
     .random = hook_random,
     .wake = hook_wake,

@@ -78,6 +78,11 @@ uint64_t archive_state_lag_ms(const struct controller *c, uint64_t *out_bytes)
     return a->state.index >= a->applied_index ? 0 : now_ms - min_u64(now_ms, a->saved_ms);
 }
 
+uint64_t archive_state_index(const struct controller *c)
+{
+    return own(c)->state.index;
+}
+
 uint64_t archive_cut_ms(const struct controller *c)
 {
     return own(c)->cut_ms <= controller_clock_ms(c) ? own(c)->cut_ms : 0; /* it may be set back */
@@ -222,6 +227,7 @@ static bool take_sync(struct controller *c, const Weir__ArchiveSync *in)
         archive_confirm(c, in);
     }
     take_state(own(c), in->state);
+    site_switch_take_logs(c, in);
     if (in->state != NULL && in->state->line == own(c)->line &&
         in->cut_ms <= controller_clock_ms(c)) {
         own(c)->cut_ms = max_u64(archive_cut_ms(c), in->cut_ms);

@@ -52,6 +52,8 @@ static inline bool archive_worker_is_here(const struct controller *c,
 }
 /* The newest cut that a worker has reported, in cluster time. 0: none, as without `covers_all`. */
 uint64_t archive_cut_ms(const struct controller *c);
+/* Of the newest state that a worker has reported. 0: none. */
+uint64_t archive_state_index(const struct controller *c);
 /* Why the last RESUME was rejected, or "". */
 const char *archive_restore_error(const struct controller *c);
 

@@ -16,6 +16,7 @@
 #include "controller/state/secret/secret.h"
 #include "lib/delivery/spec/heartbeat.h"
 #include "lib/delivery/spec/hidden.h"
+#include "lib/delivery/spec/report.h"
 #include "lib/delivery/spec/spec.h"
 #include "lib/delivery/spec/target.h"
 #include "proto/schema/command_version.h"
@@ -287,12 +288,18 @@ static void list(struct controller *c, struct session_call *call, const Weir__De
     AUTO(reply_release) struct reply reply = {.message = WEIR__DEFINITION_REPLY__INIT};
     const char *kind = in->definition != NULL ? in->definition->kind : "";
     for (size_t i = 0; i < in->n_reports; i++) {
-        take_report(c, call->caller.name, in->reports[i]);
+        const Weir__DefinitionReport *report = in->reports[i];
+        if (report->definition == REST_DEFINITION) {
+            site_switch_take_rest(c, bytes_of(report->body.data, report->body.len));
+        } else {
+            take_report(c, call->caller.name, report);
+        }
     }
     bool good = true;
     bool news = in->since == 0 || in->since != watch_settings(c->watch)->definitions_revision;
-    bool is_fenced =
-        call->caller.role == RPC_ROLE_WORKER && site_refusal(watch_settings(c->watch)) != NULL;
+    const Weir__ClusterSettings *settings = watch_settings(c->watch);
+    bool is_fenced = call->caller.role == RPC_ROLE_WORKER &&
+                     (site_refusal(settings) != NULL || site_handover(settings) != NULL);
     Weir__Definition *row = news ? db_definition_next(c->db, kind, "") : NULL;
     while (row != NULL && good && (kind[0] == '\0' || strcmp(row->kind, kind) == 0) &&
            reply.count < LISTED_MAX) {

@@ -83,6 +83,18 @@ static struct claim claim_of_found(const Weir__FoundClaim *found)
     return (struct claim){found->number, found->line, found->is_final};
 }
 
+/* A83. It is applied before any shard resumes, since workers wait for their first look. */
+static void site_note_arrival(struct controller *c, const Weir__ClaimContent *content)
+{
+    if (content->handover != NULL &&
+        content->handover->id == site_arrival(watch_settings(c->watch))) {
+        Weir__CmdSite command = WEIR__CMD_SITE__INIT;
+        command.action = SITE_ACTION(ARRIVE);
+        command.handover = content->handover;
+        site_propose(c, &command);
+    }
+}
+
 /* Sums the claims of a look up as one command. The lowest claim that replaces the cluster is that of its
  * direct successor, which knows where the cluster's shards have ended. */
 static void site_judge_claims(struct controller *c, const Weir__ClaimsLook *look, bool was_down,
@@ -101,6 +113,7 @@ static void site_judge_claims(struct controller *c, const Weir__ClaimsLook *look
             }
             continue;
         }
+        site_note_arrival(c, content);
         bool is_lapsed = !claim.is_final && controller_clock_ms(c) > content->until_ms;
         bool is_above = out->claim == NULL || claim_is_above(claim, claim_of_found(out->claim));
         out->highest_number = max_u64(out->highest_number, claim.number);
@@ -162,7 +175,8 @@ Weir__ClaimsReply *site_take_look(struct controller *c, const Weir__ClaimsLook *
     w->looked_ms =
         max_u64(w->looked_ms, controller_now(c) - min_u64(controller_now(c), look->age_ms));
     w->has_looked |= look->token == w->token;
-    if (look->lacks_own && settings->site->stage != SITE_STAGE(UNCLAIMED)) {
+    if (site_was_handed_over(settings) ||
+        (look->lacks_own && settings->site->stage != SITE_STAGE(UNCLAIMED))) {
         reply->own = site_write_claim(c, arena);
     }
     if (w->fence != SITE_FENCE(OPEN)) {
@@ -265,7 +279,9 @@ static uint64_t site_tick(struct controller *c)
     if (settings->site == NULL) { /* its archive is from an earlier release */
         site_propose_action(c, SITE_ACTION(NONE));
     } else {
-        site_tend_fence(c);
+        if (settings->site->fence != SITE_FENCE(SWITCHING)) {
+            site_tend_fence(c);
+        }
         site_tend_claim(c, settings->site);
         if (settings->site->loss == WEIR__SITE__LOSS__UNTOLD && site_loss_is_open(c)) {
             (void)site_propose_loss(c, SITE_ACTION(TELL));
@@ -282,8 +298,9 @@ static void site_follow_fence(struct controller *c)
     w->token = random_u64() | 1;
     w->has_looked = false;
     if (w->fence != SITE_FENCE(OPEN)) {
-        trace(w->fence == SITE_FENCE(STARTING) ? TRACE_INFO : TRACE_ERROR, "site",
-              "writes are refused: %s", site_fence_text(w->fence));
+        bool is_planned = w->fence == SITE_FENCE(STARTING) || w->fence == SITE_FENCE(SWITCHING);
+        trace(is_planned ? TRACE_INFO : TRACE_ERROR, "site", "writes are refused: %s",
+              site_fence_text(w->fence));
     }
 }
 

@@ -24,11 +24,17 @@ void site_propose(struct controller *c, Weir__CmdSite *command);
 
 /* ---- site_claims.c ---- */
 
-/* The cluster's own claim as it is uploaded. NULL: the arena has failed. */
+/* The cluster's own claim as it is uploaded; after a handover, the claim for the standby. NULL: the arena has failed. */
 Weir__FoundClaim *site_write_claim(const struct controller *c, struct arena *arena);
 /* NULL: it is damaged, or no cluster key here confirms it. */
 Weir__ClaimContent *site_read_claim(const struct controller *c, const Weir__FoundClaim *found,
                                     struct arena *arena);
+
+/* ---- site_switch.c ---- */
+
+/* A worker's struct rest_report (lib/delivery/spec/report.h). */
+void site_switch_take_rest(struct controller *c, struct bytes body);
+void site_switch_take_logs(struct controller *c, const Weir__ArchiveSync *in);
 
 /* ---- site_holdings.c ---- */
 

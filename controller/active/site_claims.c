@@ -2,6 +2,7 @@
  * the replaced cluster counts what only it has (docs/internals/archive.md, A40 and A43). */
 #include <openssl/crypto.h>
 
+#include "base/minmax.h"
 #include "base/sha256.h"
 #include "controller/active/site.h"
 #include "controller/state/secret/secret.h"
@@ -69,7 +70,9 @@ static Weir__ClaimContent__Stream *claim_describe_stream(const struct controller
         struct archive_row row;
         if (db_archive_get(c->db, db_shard_id(stream->id, number), &row)) {
             shards[out->n_shards++] = number;
-            ends[out->n_ends++] = claim_resumed_end(&row, archive_settings(c)->generation);
+            ends[out->n_ends++] = site_was_handed_over(watch_settings(c->watch))
+                                      ? row.frozen_end
+                                      : claim_resumed_end(&row, archive_settings(c)->generation);
         }
     }
     return out;
@@ -90,13 +93,16 @@ static ProtobufCBinaryData claim_content(const struct controller *c, struct aren
     Weir__ClaimContent content = WEIR__CLAIM_CONTENT__INIT;
     content.time_ms = controller_clock_ms(c);
     content.until_ms = content.time_ms + 2 * archive_watch_ms(archive);
+    bool is_handed = site_was_handed_over(watch_settings(c->watch));
+    content.handover = is_handed ? watch_settings(c->watch)->site->handover : NULL;
     content.streams = arena_take(arena, (count + 1) * sizeof(Weir__ClaimContent__Stream *));
     db_reads_begin(c->db);
     for (size_t i = 0; i < count && shards < CLAIM_SHARDS_MAX && !arena->failed; i++) {
         uint64_t line = watch_attributes(c->watch, streams[i]->id)->restored_line;
-        Weir__ClaimContent__Stream *stream = line != 0 && line == archive->generation_line
-                                                 ? claim_describe_stream(c, streams[i], arena)
-                                                 : NULL;
+        Weir__ClaimContent__Stream *stream =
+            is_handed || (line != 0 && line == archive->generation_line)
+                ? claim_describe_stream(c, streams[i], arena)
+                : NULL;
         if (stream != NULL) {
             content.streams[content.n_streams++] = stream;
             shards += stream->n_shards + 1;
@@ -120,6 +126,11 @@ Weir__FoundClaim *site_write_claim(const struct controller *c, struct arena *are
     claim->number = site->number;
     claim->line = site->line;
     claim->is_final = site->stage == SITE_STAGE(FINAL);
+    if (site_was_handed_over(watch_settings(c->watch))) {
+        claim->number = max_u64(site->highest_number, site->known_number) + 2;
+        claim->line = site->handover->id;
+        claim->is_final = true;
+    }
     object.content = claim_content(c, arena);
     object.tags = list;
     for (size_t i = 0; i < SECRET_RING_MAX && claim_tag(c, i, claim, object.content, tags[i]);

@@ -60,8 +60,57 @@ static bool passes_fence(Weir__Site__Fence fence, const Weir__Command *command)
     }
 }
 
+/* A80: consumers store how far they are. */
+static bool passes_draining(const Weir__Command *command)
+{
+    switch ((int)command->kind_case) {
+    case WEIR__COMMAND__KIND_LEASE_CHECKPOINT:
+    case WEIR__COMMAND__KIND_KAFKA_GROUPS:
+    case WEIR__COMMAND__KIND_TABLE_WRITES: /* KCL's checkpoints */
+        return true;
+    case WEIR__COMMAND__KIND_QUEUE:
+        return command->queue->topic != NULL && command->queue->topic->cursors != NULL;
+    default:
+        return false;
+    }
+}
+
+/* A81: a new leader would append to its log, and the final state would lack a new setting. */
+static bool disturbs_frozen(const Weir__Command *command, bool is_handed)
+{
+    switch ((int)command->kind_case) {
+    case WEIR__COMMAND__KIND_ELECTING:
+    case WEIR__COMMAND__KIND_ACTIVE:
+    case WEIR__COMMAND__KIND_MOVE_BEGIN:
+    case WEIR__COMMAND__KIND_MOVE_JOIN:
+    case WEIR__COMMAND__KIND_MOVE_END:
+    case WEIR__COMMAND__KIND_FORCE_RECOVER:
+    case WEIR__COMMAND__KIND_SKIP_DAMAGE:
+        return true;
+    case WEIR__COMMAND__KIND_DEFINITION: /* the claim may need new keys for the store */
+        return !is_handed;
+    default:
+        return false;
+    }
+}
+
+static bool passes_handover(const Weir__ClusterSettings *settings, const Weir__Command *command)
+{
+    bool passes =
+        passes_fence(site_fence(settings), command) &&
+        (command->kind_case != WEIR__COMMAND__KIND_ARCHIVE || command->archive->control == NULL);
+    return site_handover_has_reached(settings, SITE_HANDOVER(FROZEN))
+               ? passes && !disturbs_frozen(command, site_was_handed_over(settings))
+               : passes || passes_draining(command);
+}
+
 const char *fence_refusal(const Weir__ClusterSettings *settings, const Weir__Command *command)
 {
     const char *text = site_refusal(settings);
-    return text != NULL && !passes_fence(site_fence(settings), command) ? text : NULL;
+    if (text == NULL) {
+        return NULL;
+    }
+    bool passes = site_handover(settings) != NULL ? passes_handover(settings, command)
+                                                  : passes_fence(site_fence(settings), command);
+    return passes ? NULL : text;
 }

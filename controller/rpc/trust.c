@@ -4,6 +4,7 @@
 
 #include "base/trace.h"
 #include "controller/rpc/internal.h"
+#include "proto/schema/site_rules.h"
 
 enum { REJECTIONS_SHOWN = 32 };
 
@@ -62,6 +63,7 @@ Weir__Standing *trust_standing(void *data)
         trust->standing.is_recorded = settings->origin != NULL && !db_is_to_be_renewed(c->db);
         trust->standing.applied = db_meta(c->db)->applied_index;
         trust->standing.has_brokers = brokers > 0;
+        trust->standing.is_secondary = site_is_secondary(settings);
         trust->standing.is_unconfirmed = controller_awaits_escrow(c);
         trust->standing.is_in_use = streams > 0 || brokers >= REPLICAS_PER_SHARD;
     }

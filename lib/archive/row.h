@@ -97,6 +97,7 @@ struct archive_row {
     /* Older lines may have another shard of this number, which a restore gave up; 0: none has. */
     uint64_t first_line;
     uint64_t resumed_end; /* its tip when the last whole restore resumed it; 0: not known */
+    uint64_t frozen_end;  /* where its log ended in the last planned switch; 0: there was none */
     uint32_t parent_count, parents[ARCHIVE_PARENTS_MAX]; /* shard numbers */
     struct archive_start first;
     struct archive_tip tip;
@@ -135,6 +136,7 @@ struct archive_change {
     bool is_floor;              /* EXPIRE: the leader needs nothing below `first` (A51) */
     struct archive_range range; /* of RESUME: KEYLESS, from `time_ms` on */
     uint32_t generation;        /* RESUME: the one that the worker has claimed for the line, or 0 */
+    bool has_siblings;          /* RESUME: the store has the line of another restore */
 };
 
 /* What the rules need of the cluster's other state. */

@@ -6,11 +6,12 @@
 
 #include "proto/schema/metadata.pb-c.h"
 
-#define SITE_FENCE(name) WEIR__SITE__FENCE__##name
-#define SITE_STAGE(name) WEIR__SITE__STAGE__##name
-#define START_KIND(name) WEIR__SITE_START__KIND__##name
-#define START_STEP(name) WEIR__SITE_START__STEP__##name
-#define SITE_ROLE(name)  WEIR__SITE_REPORT__ROLE__##name
+#define SITE_FENCE(name)    WEIR__SITE__FENCE__##name
+#define SITE_STAGE(name)    WEIR__SITE__STAGE__##name
+#define START_KIND(name)    WEIR__SITE_START__KIND__##name
+#define START_STEP(name)    WEIR__SITE_START__STEP__##name
+#define SITE_ROLE(name)     WEIR__SITE_REPORT__ROLE__##name
+#define SITE_HANDOVER(name) WEIR__HANDOVER__STAGE__##name
 
 /* `settings` may be NULL. */
 static inline Weir__Site__Fence site_fence(const Weir__ClusterSettings *settings)
@@ -45,6 +46,8 @@ static inline const char *site_fence_text(Weir__Site__Fence fence)
         return "this cluster is a standby: use the primary, or see weirctl site takeover";
     case SITE_FENCE(DRILL):
         return "this cluster is a standby in a drill, which only administrators can read: use the primary";
+    case SITE_FENCE(SWITCHING):
+        return "the cluster is switching to its standby site: retry";
     default:
         return "the cluster is fenced: see weirctl health";
     }
@@ -66,4 +69,44 @@ static inline bool site_is_new(const Weir__ClusterSettings *settings)
 static inline bool site_has_claimed(const Weir__ClusterSettings *settings)
 {
     return settings->site != NULL && settings->site->stage == SITE_STAGE(FINAL);
+}
+
+/* ---- a planned switch (lib/archive/handover.h). `settings` may be NULL ---- */
+
+/* NULL: none is under way or done. */
+static inline const Weir__Handover *site_handover(const Weir__ClusterSettings *settings)
+{
+    const Weir__Handover *last =
+        settings != NULL && settings->site != NULL ? settings->site->handover : NULL;
+    return last != NULL && last->stage != SITE_HANDOVER(NONE) ? last : NULL;
+}
+
+static inline bool site_handover_has_reached(const Weir__ClusterSettings *settings,
+                                             Weir__Handover__Stage stage)
+{
+    return site_handover(settings) != NULL && site_handover(settings)->stage >= stage;
+}
+
+/* The store has everything that this cluster has ever acknowledged, and the cluster stays fenced. */
+static inline bool site_was_handed_over(const Weir__ClusterSettings *settings)
+{
+    return site_handover_has_reached(settings, SITE_HANDOVER(HANDED));
+}
+
+/* The id of the handover from whose final state this cluster was restored, or 0. */
+static inline uint64_t site_arrival(const Weir__ClusterSettings *settings)
+{
+    return settings != NULL && settings->site != NULL ? settings->site->arrival : 0;
+}
+
+/* And that handover has succeeded, so the cluster goes on exactly where the primary has stopped. */
+static inline bool site_has_arrived(const Weir__ClusterSettings *settings)
+{
+    return site_arrival(settings) != 0 && settings->site->has_arrived;
+}
+
+/* Clients that name several sites are to use another one. */
+static inline bool site_is_secondary(const Weir__ClusterSettings *settings)
+{
+    return site_is_replaced(settings) || site_was_handed_over(settings);
 }

@@ -28,6 +28,9 @@ struct archive_log {
     uint64_t deleted_end, deleted_ordinal; /* of a topic: what was deleted; 0: nothing */
     uint32_t generation;
     bool has_tip;
+    uint64_t frozen_by; /* this planned switch has ended the log; 0: it may grow */
+    uint32_t epoch;     /* these two only with `frozen_by` */
+    uint64_t last_ms;
 };
 
 /* Anything but OK ends the listing, which returns it. It may use the io. */

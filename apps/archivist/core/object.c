@@ -278,7 +278,23 @@ static enum status note_floor(struct buf *producers, const uint8_t header[BATCH_
     return STATUS_OK;
 }
 
-/* Other producers have no mark to go on from: after a restore they begin a new epoch. */
+bool archive_producer_is_unnamed(uint64_t id)
+{
+    return id != 0 && !PRODUCER_IS_NAMED(id);
+}
+
+/* Where the oldest producer without a name is; producers->size: there is none. */
+static size_t oldest_unnamed(const struct buf *producers)
+{
+    size_t at = 0;
+    while (at < producers->size &&
+           !archive_producer_is_unnamed(get_u64(producers->data + at + PRODUCER_ID_AT))) {
+        at += BATCH_HEADER_BYTES;
+    }
+    return at;
+}
+
+/* A producer without a name never takes the place of a named one. */
 enum status archive_head_note(struct archive_head *head, const struct batch_header *h,
                               const uint8_t header[BATCH_HEADER_BYTES])
 {
@@ -286,13 +302,22 @@ enum status archive_head_note(struct archive_head *head, const struct batch_head
     if (h->control_type == BATCH_FLOOR) {
         return note_floor(all, header);
     }
-    if (!PRODUCER_IS_NAMED(h->producer_id)) {
+    bool is_unnamed = archive_producer_is_unnamed(h->producer_id);
+    if (h->producer_id == 0 || (is_unnamed && !head->notes_unnamed)) {
         return STATUS_OK;
     }
     for (size_t at = all->size; at > 0; at -= BATCH_HEADER_BYTES) {
         if (get_u64(all->data + at - BATCH_HEADER_BYTES + PRODUCER_ID_AT) == h->producer_id) {
             remove_producer(all, at - BATCH_HEADER_BYTES);
             break;
+        }
+    }
+    if (all->size >= (size_t)ARCHIVE_PRODUCERS_MAX * BATCH_HEADER_BYTES) {
+        size_t unnamed = oldest_unnamed(all);
+        if (unnamed < all->size) {
+            remove_producer(all, unnamed);
+        } else if (is_unnamed) {
+            return STATUS_OK;
         }
     }
     const size_t oldest = floor_bytes(all);

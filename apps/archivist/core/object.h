@@ -136,6 +136,7 @@ struct archive_head {
     struct archive_tip tip;
     struct archive_node levels[ARCHIVE_LEVELS];
     struct buf producers; /* batch headers, oldest first; before them, the newest FLOOR's */
+    bool notes_unnamed;   /* not stored: producers without a name count too, for A83 */
 };
 
 /* Encoders append, and fail only with NO_MEMORY. Decoders return CORRUPT, UNSUPPORTED for a newer
@@ -145,6 +146,8 @@ NODISCARD enum status archive_page_decode(struct bytes in, struct archive_node *
 NODISCARD enum status archive_head_encode(const struct archive_head *head, struct buf *out);
 NODISCARD enum status archive_head_decode(struct bytes in, struct archive_head *out);
 
+/* An idempotent producer with an allocated id, such as Kafka's. */
+bool archive_producer_is_unnamed(uint64_t id);
 /* The batch is the newest of the head's chain. NO_MEMORY. */
 NODISCARD enum status archive_head_note(struct archive_head *head, const struct batch_header *h,
                                         const uint8_t header[BATCH_HEADER_BYTES]);

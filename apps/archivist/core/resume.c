@@ -99,15 +99,18 @@ static enum status find_lacking_keys(struct archive_job *job, struct archive_cha
     return status;
 }
 
-/* The mark of a batch that nobody can read would keep its producer from storing it again. */
+/* The mark of a batch that nobody can read would keep its producer from storing it again. A producer
+ * without a name goes on only after a planned switch; after a loss it must begin a new epoch. */
 static enum status keep_readable(struct archive_job *job, struct bytes producers, struct buf *out)
 {
     enum status status = STATUS_OK;
+    bool is_whole = job->row.frozen_end == job->row.tip.end;
     for (size_t at = 0; at < producers.size && status == STATUS_OK; at += BATCH_HEADER_BYTES) {
         struct batch_header h;
         if (batch_header_decode(bytes_of(producers.data + at, BATCH_HEADER_BYTES), &h) ==
                 STATUS_OK &&
-            !lacks_key(&job->view, &h)) {
+            !lacks_key(&job->view, &h) &&
+            (is_whole || !archive_producer_is_unnamed(h.producer_id))) {
             status = buf_append(out, producers.data + at, BATCH_HEADER_BYTES);
         }
     }
@@ -197,7 +200,8 @@ static enum status pass_siblings(struct archive_job *job)
 enum status resume_shard(struct archive_job *job, struct bytes producers)
 {
     const struct archive_view *view = &job->view;
-    struct archive_change change = {.kind = ARCHIVE_RESUME, .generation = view->generation};
+    struct archive_change change = {
+        .kind = ARCHIVE_RESUME, .generation = view->generation, .has_siblings = view->has_siblings};
     AUTO(buf_release) struct buf readable = {0};
     enum status status = keep_readable(job, producers, &readable);
     if (status == STATUS_OK && view->next_key != 0) {

@@ -172,7 +172,10 @@ static enum status tell(void *context, const struct archive_row *row,
                                 .deleted_end = log->deleted_end,
                                 .deleted_ordinal = log->deleted_ordinal,
                                 .generation = log->generation,
-                                .has_tip = log->has_tip};
+                                .has_tip = log->has_tip,
+                                .frozen_by = log->frozen_by,
+                                .epoch = log->epoch,
+                                .last_ms = log->last_ms};
     weir__archive_log__free_unpacked(log, NULL);
     return STATUS_OK;
 }

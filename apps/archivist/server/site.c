@@ -50,6 +50,9 @@ void site_take_reply(struct worker *worker, const Weir__ClaimsReply *reply)
     const Weir__Site *in = reply != NULL ? reply->site : NULL;
     site->has_claims = reply != NULL;
     site->fence = in != NULL ? in->fence : SITE_FENCE(OPEN);
+    const Weir__Handover *handover = in != NULL ? in->handover : NULL;
+    site->handover = handover != NULL ? handover->id : 0;
+    site->handover_stage = handover != NULL ? handover->stage : SITE_HANDOVER(NONE);
     site->token = reply != NULL ? reply->token : 0;
     const struct claim_standing standing = claim_standing_read(in);
     if (claim_is_above(site->standing.rank, standing.rank)) {
@@ -154,7 +157,8 @@ static bool site_look_is_due(const struct worker *worker, struct claim uploaded)
     if (!site->has_claims || site->is_looking || site_is_over(worker)) {
         return false;
     }
-    if (site->fence != SITE_FENCE(OPEN) && site->cleared_token != site->token) {
+    if ((site->fence != SITE_FENCE(OPEN) && site->cleared_token != site->token) ||
+        site->handover_stage == SITE_HANDOVER(HANDED)) {
         return true;
     }
     return worker->owns_cluster && (site->cleared_line != worker->view.line ||
@@ -186,6 +190,7 @@ void site_watch(struct lane *lane)
     worker_lock(worker);
     for (; !worker_is_stopping(worker); worker_wait(worker)) {
         struct archive_job job;
+        handover_upload(lane);
         const struct claim own = worker->site.standing.rank;
         if (clock_steady_ms() < not_before_ms || !site_look_is_due(worker, uploaded) ||
             !lane_begin(lane, NULL, &job)) {

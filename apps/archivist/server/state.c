@@ -13,6 +13,7 @@
 #include "base/minmax.h"
 #include "base/trace.h"
 #include "client/admin/admin.h"
+#include "proto/schema/site_rules.h"
 
 enum {
     PAUSE_MS = 200,
@@ -76,6 +77,7 @@ static bool append(const void *data, size_t size, void *context)
 static bool is_in_charge(const struct saver *s)
 {
     return s->worker->owns_cluster && s->worker->view.line == s->job.view.line &&
+           s->worker->site.handover_stage != SITE_HANDOVER(HANDED) && /* it has its final state */
            !worker_is_stopping(s->worker);
 }
 
@@ -214,6 +216,9 @@ static enum status save(struct saver *s)
     if (is_ahead) { /* a newer copy, which still follows the shards that are not stuck */
         status = take_copy(s, &copy);
         is_ahead = status == STATUS_OK && !await_records(s, &copy, STATE_HELD_MS / 2);
+    }
+    if (is_ahead && worker->site.handover_stage >= SITE_HANDOVER(SAVING)) {
+        return STATUS_CANCELLED; /* a restore would set the consumers' positions back */
     }
     return status == STATUS_OK ? upload(s, &copy, is_ahead) : status;
 }

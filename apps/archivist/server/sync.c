@@ -160,7 +160,7 @@ static bool take_page(struct news *news, Weir__ArchiveSync *request)
     request->streams_version = reply->streams_version;
     request->has_reports = false;
     request->look = NULL;
-    request->n_reports = request->n_ends = 0;
+    request->n_reports = request->n_ends = request->n_frozen = 0;
     return !has_streams || keep_streams(news);
 }
 
@@ -441,6 +441,7 @@ static void sync_once(struct syncing *s)
     request.loss_ms = max_u64(worker->loss_ms, 1);
     store_report(worker, &request);
     site_report(worker, &request, &news.arena);
+    handover_report(worker, &request, &news.arena);
     if ((now_ms >= s->reported_ms + REPORT_MS || worker->view.flush_ms != 0) &&
         worker->view.line != 0 && !site_is_over(worker)) {
         s->reported_ms = now_ms;

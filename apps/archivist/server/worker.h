@@ -73,6 +73,10 @@ struct slot {
     uint64_t confirmed_end; /* its tip when the marker was last seen */
     uint64_t audit_ms, audited_end; /* steady: when it is due; the tip at the last one */
     enum status failure;
+    struct {
+        uint64_t by, end; /* the handover; 0: the leader has told nothing */
+        uint32_t epoch;
+    } frozen;
 };
 
 enum store_method { STORE_PUT, STORE_GET, STORE_LIST, STORE_DELETE, STORE_METHODS };
@@ -103,6 +107,8 @@ struct site_view {
     bool has_own;    /* standing.rank is its own claim */
     Weir__Site__Fence fence;
     struct claim_standing standing;
+    uint64_t handover; /* the id of a planned switch */
+    Weir__Handover__Stage handover_stage;
     uint64_t token;
     bool is_looking;
     uint64_t looks, sent;                    /* their count; the one in the current sync, or 0 */
@@ -364,6 +370,13 @@ void site_report(struct worker *worker, Weir__ArchiveSync *out, struct arena *ar
 void site_take_reply(struct worker *worker, const Weir__ClaimsReply *reply);
 /* With the lock: the cluster is replaced, so its workers only serve reads. */
 bool site_is_over(const struct worker *worker);
+
+/* ---- handover.c: with the lock ---- */
+
+/* While a planned switch has frozen the logs: learns where this worker's end, and has them uploaded. It
+ * gives the lock up meanwhile. */
+void handover_upload(struct lane *lane);
+void handover_report(const struct worker *worker, Weir__ArchiveSync *out, struct arena *arena);
 
 /* ---- serve.c ---- */
 

@@ -8,6 +8,7 @@
 #include "apps/delivery/server/server.h"
 #include "apps/delivery/transfer/results.h"
 #include "apps/topics/server/topics.h"
+#include "lib/delivery/spec/report.h"
 #include "lib/objects/credentials.h"
 #include "lib/objects/objects.h"
 #include "lib/objects/proxy.h"
@@ -89,6 +90,16 @@ static bool find_target(void *context, const char *name, struct target *out)
     return true;
 }
 
+static void poll_definitions(void *context)
+{
+    struct program *p = context;
+    struct rest_report report = {.rests = atomic_load(&p->worker.deliveries) == 0 &&
+                                          topics_rest(p->topics)};
+    memcpy(report.process, p->worker.process->id, sizeof(report.process));
+    worker_report(&p->worker.watch, REST_DEFINITION, bytes_of(&report, sizeof(report)));
+    deliveries_reconcile(&p->worker);
+}
+
 static enum status start(void *context, struct worker_process *process, const void *loaded,
                          struct error *error)
 {
@@ -122,9 +133,8 @@ static enum status start(void *context, struct worker_process *process, const vo
     status = status == STATUS_OK
                  ? worker_repeat(process, SCHEMAS_POLL_MS, schemas_poll, worker, error)
                  : status;
-    return status == STATUS_OK
-               ? worker_repeat(process, WORKER_POLL_MS, deliveries_reconcile, worker, error)
-               : status;
+    return status == STATUS_OK ? worker_repeat(process, WORKER_POLL_MS, poll_definitions, p, error)
+                               : status;
 }
 
 static void stop(void *context)

@@ -53,6 +53,7 @@ struct topics_stats {
     uint64_t cursor_writes, catch_up_records, gaps;
     uint64_t leases, stopped_leases, cursors, subscriptions, bytes, pass_behind_ms, behind_ms;
     struct push_stats push;
+    bool rests; /* topics_rest() */
 };
 
 struct topics {
@@ -69,6 +70,8 @@ struct topics {
     struct enqueuer *enqueuer;
     struct net_timer tick;
     struct list slices;
+    /* For a planned switch it sends no more, awaits the responses, and then leaves its slices. */
+    enum { TOPICS_RUNNING, TOPICS_FINISHING, TOPICS_LEAVING } pause;
     struct fanout_limits limits;
     struct topics_stats stats;
     uint64_t sources, loads;

@@ -136,7 +136,7 @@ void slice_tick(struct slice *slice)
 {
     uint64_t now_ms = net_now_ms(slice->topics->loop);
     bool is_ending = slice->is_removed || slice->topics->options.process->is_stopping;
-    bool is_yielded = slice_is_yielded(slice);
+    bool is_yielded = slice_is_yielded(slice) || slice->topics->pause == TOPICS_LEAVING;
     LIST_FOR_EACH (node, &slice->passes) {
         pass_tick(CONTAINER_OF(node, struct pass, node));
     }

@@ -290,7 +290,7 @@ static void on_turn(struct net_turn *turn)
     struct source *source = CONTAINER_OF(turn, struct source, turn);
     struct topics *topics = topics_of(source);
     uint64_t now_ms = net_now_ms(topics->loop);
-    if (source->log->pass->leave_ms != 0 || is_held(source)) {
+    if (source->log->pass->leave_ms != 0 || topics->pause != TOPICS_RUNNING || is_held(source)) {
         return;
     }
     to_http_prepare(source);

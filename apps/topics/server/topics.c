@@ -3,6 +3,7 @@
 
 #include "apps/topics/server/internal.h"
 #include "base/minmax.h"
+#include "proto/schema/site_rules.h"
 
 enum { TICK_MS = 200, LINES_PER_SECOND = 50, KIB = 1024 };
 
@@ -46,6 +47,41 @@ bool topics_may_log(struct topics *topics)
 
 /* ---- the thread ---- */
 
+static bool has_left_slices(const struct topics *topics)
+{
+    LIST_FOR_EACH (node, &topics->slices) {
+        const struct slice *slice = CONTAINER_OF(node, struct slice, node);
+        if (slice->consumer != NULL || slice->is_opening) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* It leaves also if the switch is given up, since nothing else would wake the sources. */
+static void follow_handover(struct topics *topics)
+{
+    bool is_switching = site_handover(route_settings(cluster_metadata(topics->client->cluster)));
+    const struct push_stats push = push_stats(topics->push);
+    if (topics->pause == TOPICS_RUNNING) {
+        topics->pause = is_switching ? TOPICS_FINISHING : TOPICS_RUNNING;
+    } else if (topics->pause == TOPICS_FINISHING) {
+        bool is_quiet = push.active == 0 && push.waiting == 0 && push.signing == 0;
+        topics->pause = is_quiet || !is_switching ? TOPICS_LEAVING : TOPICS_FINISHING;
+    } else if (!is_switching && has_left_slices(topics)) {
+        topics->pause = TOPICS_RUNNING;
+    }
+    topics->stats.rests = topics->pause == TOPICS_LEAVING && has_left_slices(topics);
+}
+
+bool topics_rest(struct topics *topics)
+{
+    (void)pthread_mutex_lock(&topics->lock);
+    bool rests = topics->published.rests;
+    (void)pthread_mutex_unlock(&topics->lock);
+    return rests;
+}
+
 static void on_tick(struct net_timer *timer)
 {
     struct topics *topics = CONTAINER_OF(timer, struct topics, tick);
@@ -53,6 +89,7 @@ static void on_tick(struct net_timer *timer)
     topics->matching_us = 0;
     stats->leases = stats->stopped_leases = stats->cursors = 0;
     stats->pass_behind_ms = stats->behind_ms = 0;
+    follow_handover(topics);
     LIST_FOR_EACH_SAFE (node, &topics->slices) {
         slice_tick(CONTAINER_OF(node, struct slice, node));
     }

@@ -28,5 +28,7 @@ void topics_join(struct topics *topics);
 bool topics_own_resource(const char *resource);
 NODISCARD enum status topics_probe(const struct topics *topics, const char *resource,
                                    struct error *error);
+/* Any thread. Whether it has left all topics, as it does during a planned switch. */
+bool topics_rest(struct topics *topics);
 /* Any thread. */
 void topics_metrics(struct topics *topics, struct metrics *m);

@@ -309,11 +309,20 @@ static bool takes_calls(const struct leadership *l)
            ledger_failure(l->core) == NULL;
 }
 
+/* At the beginning of a planned switch, consumers may still delete the messages that they have. */
+static const char *fence_of_call(const struct shard *shard, enum ledger_method method)
+{
+    const struct shard_handover handover = shard_handover(shard);
+    bool is_draining = handover.id != 0 && !handover.is_frozen;
+    return method == LEDGER_LOOK || (method == LEDGER_SETTLE && is_draining)
+               ? NULL
+               : shard_site_refusal(shard);
+}
+
 /* False: it has to wait. */
 static bool admit(struct leadership *l, struct served_call *c)
 {
-    const char *refusal =
-        l->shard == NULL || c->core.method == LEDGER_LOOK ? NULL : shard_site_refusal(l->shard);
+    const char *refusal = l->shard == NULL ? NULL : fence_of_call(l->shard, c->core.method);
     if (refusal != NULL) {
         finish(c, STATUS_BUSY, refusal);
         return true;

@@ -44,6 +44,12 @@ static void answer(struct api *api, struct session_call *call, struct shard *sha
     reply.floor = result.floor;
     reply.deleted_end = shard_deleted_end(shard);
     reply.deleted_ordinal = shard_deleted(shard).ordinal;
+    const struct shard_handover handover = shard_handover(shard);
+    if (handover.is_frozen && shard->open && shard->commit == shard->end) {
+        reply.frozen_by = handover.id;
+        reply.epoch = shard->epoch;
+        reply.last_ms = shard->last_ms;
+    }
     uint64_t from = max_u64(tell->tip.end, shard->log_start);
     if (from < shard->commit) {
         reply.pending_bytes = shard_log_bytes_between(shard->log, from, shard->commit, NULL);

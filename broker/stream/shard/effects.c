@@ -55,6 +55,12 @@ const char *shard_site_refusal(const struct shard *shard)
     return hooks->fence != NULL ? hooks->fence(hooks->context) : NULL;
 }
 
+struct shard_handover shard_handover(const struct shard *shard)
+{
+    const struct shards_hooks *hooks = &shard->set->hooks;
+    return hooks->handover != NULL ? hooks->handover(hooks->context) : (struct shard_handover){0};
+}
+
 uint64_t shard_skipped_end(const struct shard *shard, uint64_t offset)
 {
     const struct shards_hooks *hooks = &shard->set->hooks;

@@ -259,6 +259,9 @@ NODISCARD static enum status propose(struct shard *shard, const struct replica_s
                                      const struct bytes *parts, uint32_t part_count,
                                      const struct batch_header *h, uint32_t third_ms)
 {
+    if (shard->open && shard_handover(shard).is_frozen) { /* it may have told its end */
+        return STATUS_BUSY;
+    }
     struct replica_input *in = shard_input(shard, REPLICA_PROPOSED);
     in->third_ms = third_ms;
     in->batch = (struct replica_batch){.base = slot->base_offset,
@@ -399,14 +402,16 @@ NODISCARD static enum status admit(struct shard *shard, const struct batch_heade
                                    struct shard_put *put, struct error *error)
 {
     const char *refusal = put->is_own ? NULL : shard_site_refusal(shard);
-    if (refusal != NULL) {
+    /* During a switch, a retry gets its answer here: the next site knows only the newest batches. */
+    struct token_batch original;
+    if (refusal != NULL && (shard_handover(shard).id == 0 ||
+                            shard_find_original(shard, h, &original) != STATUS_EXISTS)) {
         return error_set(error, STATUS_BUSY, "%s", refusal);
     }
     put->shard = shard;
     put->generation = shard->generation;
     put->count = put->ordinals = h->count;
     put->records = (struct bytes){0};
-    struct token_batch original;
     enum status status = check_producer(shard, h, &original, error);
     if (status == STATUS_EXISTS) {
         answer_duplicate(shard, h, original, put);

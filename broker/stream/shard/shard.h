@@ -57,6 +57,12 @@ struct shard_retention {
     bool is_implied;   /* it is archived, but replicas hold all that they would without (A50) */
 };
 
+/* A planned switch that has stopped the writes (lib/archive/handover.h). */
+struct shard_handover {
+    uint64_t id;    /* 0: there is none */
+    bool is_frozen; /* nothing at all is appended any more */
+};
+
 struct shards_hooks {
     void *context;
     uint64_t (*now_ms)(void *context);  /* monotonic */
@@ -95,6 +101,8 @@ struct shards_hooks {
     struct shard_retention (*retention)(void *context, uint64_t shard);
     /* For shard_site_refusal(); may be NULL. */
     const char *(*fence)(void *context);
+    /* For shard_handover(); may be NULL. */
+    struct shard_handover (*handover)(void *context);
     /* For shard_skipped_end(); may be NULL. */
     uint64_t (*skipped_end)(void *context, uint64_t shard, uint64_t offset);
     /* Cluster time, Unix, by which records expire for readers; 0, or NULL: not known. */
@@ -466,6 +474,7 @@ struct shard_put {
 
 /* Why the cluster takes no writes and deletes nothing (proto/schema/site_rules.h); NULL: it does. */
 const char *shard_site_refusal(const struct shard *shard);
+struct shard_handover shard_handover(const struct shard *shard);
 
 /* Appends a producer's batch. On OK `done` follows; on anything else it does not, and *error has
  * the sentence. `batch` is copied before it returns.

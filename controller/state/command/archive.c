@@ -116,11 +116,11 @@ static void change_row(struct db *db, Weir__ClusterSettings *settings,
         command_refuse(result, error.status, "%s", error.text);
         return;
     }
-    archive_take_generation(db, settings, change.generation);
+    archive_take_generation(db, settings, change.generation, change.has_siblings);
     if (row.state == ARCHIVE_RESTORING && settings->command_version >= COMMAND_VERSION_5) {
         archive_check_seal(db, &row);
     }
-    if (change.kind == ARCHIVE_RESUME && !archive_resume(db, &row, settings->archive, in, result)) {
+    if (change.kind == ARCHIVE_RESUME && !archive_resume(db, &row, settings, in, result)) {
         return;
     }
     store_row(db, settings->archive, &change, &row);

@@ -63,7 +63,7 @@ bool archive_holds_stream(struct db *db, uint32_t stream, struct db_result *resu
 bool archive_recover(struct db *db, struct db_shard *shard, struct db_result *result);
 /* A24: gives the shard of a row replicas. Leaves it to the caller to store the row. False: refused,
  * and nothing has changed. */
-bool archive_resume(struct db *db, struct archive_row *row, const Weir__ArchiveSettings *archive,
+bool archive_resume(struct db *db, struct archive_row *row, const Weir__ClusterSettings *settings,
                     const Weir__ArchiveChange *change, struct db_result *result);
 /* A SEAL that the metadata do not expect has no children, so that shard stays open. */
 void archive_check_seal(struct db *db, struct archive_row *row);
@@ -76,7 +76,8 @@ void archive_renew(struct db *db);
 /* Leaves the shard without replicas and leader until its row resumes. */
 void archive_lose_replicas(struct db *db, const struct db_shard *old);
 /* A31: the first generation that a worker brings after a whole restore is the line's. */
-void archive_take_generation(struct db *db, Weir__ClusterSettings *settings, uint32_t generation);
+void archive_take_generation(struct db *db, Weir__ClusterSettings *settings, uint32_t generation,
+                             bool has_siblings);
 /* The first run of a definition: no cluster of an earlier generation has used it. */
 uint32_t archive_first_run(struct db *db);
 
@@ -89,6 +90,16 @@ void site_start_over(struct db *db, Weir__ClusterSettings *settings);
 void site_note_restart(struct db *db);
 /* The event by which `weirctl audit` knows that the logs from before are gone. */
 void site_tell_restore(struct db *db);
+
+/* ---- handover.c: the caller stores the settings ---- */
+
+/* HAND_OVER of a CmdSite. */
+void handover_move(struct db *db, const Weir__CmdSite *in, Weir__ClusterSettings *settings);
+/* Gives up a handover that has not passed its point of no return, and lifts its fence. `failure` is an
+ * enum handover_failure. */
+void handover_fail(struct db *db, Weir__ClusterSettings *settings, uint32_t failure);
+/* Removes the handover from the settings. Returns its id if they are those of its final state, or 0. */
+uint64_t handover_take_saved(Weir__ClusterSettings *settings);
 
 /* ---- archive_undo.c ---- */
 

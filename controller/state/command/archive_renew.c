@@ -13,6 +13,7 @@
 #include "controller/state/command/place.h"
 #include "lib/delivery/spec/target.h"
 #include "proto/schema/command_version.h"
+#include "proto/schema/site_rules.h"
 #include "proto/wire/batch.h"
 
 enum { RUNS_PER_GENERATION = 10000 };
@@ -152,12 +153,21 @@ uint32_t archive_first_run(struct db *db)
 }
 
 /* command_renew() has taken the runs from the clock. With the generation, those of two restores
- * differ also if their clocks are behind the state. */
-void archive_take_generation(struct db *db, Weir__ClusterSettings *settings, uint32_t generation)
+ * differ also if their clocks are behind the state.
+ *
+ * A83: after a planned switch the runs stay, so a window that was half written gets the same names. Only
+ * now is it known whether the primary has gone on after its final state. */
+void archive_take_generation(struct db *db, Weir__ClusterSettings *settings, uint32_t generation,
+                             bool has_siblings)
 {
     Weir__ArchiveSettings *archive = settings->archive;
     if (generation == 0 || archive->generation_line == archive->line) {
         return;
+    }
+    bool has_old_runs = site_arrival(settings) != 0;
+    if (has_old_runs && (has_siblings || !site_has_arrived(settings))) {
+        settings->site->arrival = 0;
+        settings->site->has_arrived = false;
     }
     archive->generation = (uint32_t)min_u64(generation, BATCH_GENERATION_MAX);
     archive->generation_line = archive->line;
@@ -165,8 +175,12 @@ void archive_take_generation(struct db *db, Weir__ClusterSettings *settings, uin
     archive->longest_lag_ms = max_u64(archive->longest_lag_ms, archive->lag_ms);
     settings->definitions_revision++;
     db_settings_put(db, settings);
+    if (site_has_arrived(settings)) {
+        return;
+    }
     uint32_t first_run = archive_first_run(db);
     for (Weir__Definition *row = db_definition_next(db, "", ""), *next; row != NULL; row = next) {
+        row->run = has_old_runs ? db_renewed_epoch(db, row->run) : row->run;
         row->run = (uint32_t)max_u64(row->run + archive->generation, first_run);
         db_definition_put(db, row);
         next = db_definition_next(db, row->kind, row->name);

@@ -10,7 +10,9 @@
 #include "controller/state/command/empty_shard.h"
 #include "controller/state/command/kafka_topic.h"
 #include "controller/state/command/place.h"
+#include "lib/archive/handover.h"
 #include "proto/schema/command_version.h"
+#include "proto/schema/site_rules.h"
 #include "proto/wire/batch.h"
 
 enum { EMPTY_GENERATION_MAX = 255 };
@@ -172,9 +174,10 @@ static void note_restored(struct db *db, const struct archive_row *row, uint64_t
     db_attributes_put(db, stream, a);
 }
 
-bool archive_resume(struct db *db, struct archive_row *row, const Weir__ArchiveSettings *archive,
+bool archive_resume(struct db *db, struct archive_row *row, const Weir__ClusterSettings *settings,
                     const Weir__ArchiveChange *change, struct db_result *result)
 {
+    const Weir__ArchiveSettings *archive = settings->archive;
     struct db_shard shard;
     if (!db_shard_get(db, row->shard, &shard)) {
         command_refuse(result, STATUS_NOT_FOUND, "the shard does not exist any more");
@@ -191,7 +194,10 @@ bool archive_resume(struct db *db, struct archive_row *row, const Weir__ArchiveS
     if (!catch_up(&shard, &row->tip, result)) {
         return false;
     }
-    if (!row->tip.is_sealed) { /* with its SEAL nothing is lost */
+    bool is_exact =
+        handover_resumes_exactly(site_has_arrived(settings), row->frozen_end, row->tip.end);
+    row->frozen_end = 0;
+    if (!row->tip.is_sealed && !is_exact) { /* with its SEAL nothing is lost either */
         shard.generation = (uint32_t)max_u64(shard.generation + 1, archive->generation);
     }
     if (!place_again(db, &shard, archive->fewer_zones, result)) {

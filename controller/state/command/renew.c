@@ -13,6 +13,7 @@
 #include "controller/state/command/attributes.h"
 #include "controller/state/command/escrow.h"
 #include "controller/state/command/internal.h"
+#include "proto/schema/site_rules.h"
 
 /* Who has no replica any more must not make an empty one for an election (R14). Only a restore by
  * 0.3.0 or older does not presume: its entries must apply as they did. */
@@ -66,10 +67,18 @@ static void renew_runs(struct db *db)
     }
 }
 
+/* Whether it is the final state of a planned switch. A whole restore removes that mark. */
+static bool renew_is_of_handover(struct db *db)
+{
+    AUTO(settings_free) Weir__ClusterSettings *settings = db_settings_get(db);
+    return site_handover_has_reached(settings, SITE_HANDOVER(SAVING));
+}
+
 void command_renew(struct db *db)
 {
     bool is_new_restore = db_renew_lease_numbers(db);
-    if (is_new_restore) {
+    bool defers_runs = renew_is_of_handover(db); /* to archive_take_generation() */
+    if (is_new_restore && !defers_runs) {
         renew_runs(db);
     }
     escrow_await(db);
@@ -81,6 +90,10 @@ void command_renew(struct db *db)
     command_renew_rights(db);
     db_queues_renew(db);
     archive_renew(db);
+    if (is_new_restore && defers_runs &&
+        renew_is_of_handover(db)) { /* only the controllers were lost */
+        renew_runs(db);
+    }
     origin_renew(db);
 }
 

@@ -7,6 +7,7 @@
 #include "base/minmax.h"
 #include "controller/state/command/archive.h"
 #include "controller/state/command/attributes.h"
+#include "lib/archive/handover.h"
 #include "proto/schema/command_version.h"
 #include "proto/schema/site_rules.h"
 
@@ -46,13 +47,19 @@ void site_start_over(struct db *db, Weir__ClusterSettings *settings)
         if (settings->site->fence != SITE_FENCE(OPEN)) {
             site_set_fence(settings, SITE_FENCE(OPEN));
         }
+        uint64_t saved = handover_take_saved(settings);
         weir__site__init(settings->site);
+        settings->site->arrival = saved;
     }
 }
 
 void site_note_restart(struct db *db)
 {
     AUTO(settings_free) Weir__ClusterSettings *settings = db_settings_get(db);
+    if (site_handover(settings) != NULL) {
+        handover_fail(db, settings, HANDOVER_INTERRUPTED);
+        db_settings_put(db, settings);
+    }
     if (settings != NULL && settings->archive != NULL && settings->archive->has_objects &&
         settings->archive->line != 0 && !site_is_new(settings) &&
         site_fence(settings) == SITE_FENCE(OPEN) && site_made(db, settings) != NULL) {
@@ -110,6 +117,7 @@ static void site_replace(struct db *db, const Weir__CmdSite *in, Weir__ClusterSe
     if (in->claim == NULL || in->content == NULL) {
         return;
     }
+    handover_fail(db, settings, HANDOVER_INTERRUPTED);
     site_set_fence(settings, SITE_FENCE(REPLACED));
     settings->site->replaced_by = in->claim->line;
     settings->site->replaced_ms = in->content->time_ms;
@@ -127,6 +135,7 @@ static void site_move_fence(struct db *db, const Weir__CmdSite *in, Weir__Cluste
     if (settings->site->fence != in->from || in->to == in->from) {
         return;
     }
+    handover_fail(db, settings, HANDOVER_INTERRUPTED);
     site_set_fence(settings, in->to);
     if (in->to == SITE_FENCE(BEHIND)) {
         db_event(db, DB_TOPIC_SETTING, "",
@@ -199,6 +208,13 @@ void command_site(struct db *db, const Weir__Command *command, struct db_result 
         break;
     case SITE_ACTION(FENCE):
         site_move_fence(db, in, settings);
+        break;
+    case SITE_ACTION(HAND_OVER):
+        handover_move(db, in, settings);
+        break;
+    case SITE_ACTION(ARRIVE):
+        site->has_arrived |=
+            in->handover != NULL && site->arrival != 0 && in->handover->id == site->arrival;
         break;
     case SITE_ACTION(TELL):
         site_tell_loss(db, in, site);
