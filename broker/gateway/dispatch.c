@@ -4,6 +4,7 @@
 #include "base/dev_cluster.h"
 #include "broker/gateway/dev.h"
 #include "broker/gateway/private.h"
+#include "proto/schema/site_rules.h"
 
 static bool is_method(const struct gateway_request *r, const char *method)
 {
@@ -256,8 +257,11 @@ static void dispatch(struct gateway_request *r, struct bytes scope)
     if (!(service->on_head != NULL ? service->on_head(r) : read_head(r))) {
         return;
     }
+    const Weir__ClusterSettings *settings = route_settings(r->gateway->options.route);
     if (r->gateway->closing) {
         gateway_reject_status(r, STATUS_CLOSING, NULL);
+    } else if (site_is_standby(settings)) {
+        gateway_reject_status(r, STATUS_UNAVAILABLE, site_refusal(settings));
     } else if (!r->entry->is_open) {
         gateway_reject(r, EXCEPTION_UNKNOWN_OPERATION,
                        "This broker does not serve %s: its configuration has neighbours = false.",
@@ -281,6 +285,9 @@ void gateway_on_request(struct http_request *http, void *data)
     if (r == NULL) {
         http_respond(http, 503, NULL, 0, NULL);
         return;
+    }
+    if (site_is_secondary(route_settings(g->options.route))) {
+        http_request_warn(http); /* a load balancer sends the next connection to the primary */
     }
     dispatch(r, scope);
     gateway_release(r);

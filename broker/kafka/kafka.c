@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "broker/gateway/service.h"
 #include "broker/kafka/private.h"
+#include "proto/schema/site_rules.h"
 
 /* ---- opening ---- */
 
@@ -76,7 +77,7 @@ void kafka_adopt(struct kafka *k, uint32_t listener, int fd)
 {
     CHECK(listener < k->options.listener_count);
     struct stream_listener *sockets = server_of(k)->entries[listener].sockets;
-    if (sockets != NULL) {
+    if (sockets != NULL && !site_is_secondary(route_settings(k->broker->route))) {
         stream_adopt(sockets, fd);
     } else {
         (void)close(fd);
@@ -98,9 +99,20 @@ bool kafka_broker_address(const struct kafka_connection *c, const struct route_b
 
 /* ---- events ---- */
 
+/* A client that reaches no broker tries its bootstrap list again, and so finds the primary. */
+static void leave_if_secondary(struct kafka *k)
+{
+    if (site_is_secondary(route_settings(k->broker->route))) {
+        LIST_FOR_EACH (node, &server_of(k)->connections) {
+            kafka_client_leave(CONTAINER_OF(node, struct client, node));
+        }
+    }
+}
+
 void kafka_on_route_changed(struct kafka *k)
 {
     if (k->phase != KAFKA_CLOSED) {
+        leave_if_secondary(k);
         kafka_end_waits(server_of(k));
         TELL_PARTS(server_of(k), on_route_changed, k)
     }

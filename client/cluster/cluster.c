@@ -57,6 +57,7 @@ void cluster_close(struct cluster *cluster)
     net_reload_stop(&cluster->reload);
     token_file_close(cluster);
     watch_close(cluster);
+    sites_close(cluster);
     fallback_close(cluster);
     calls_close(cluster);
     brokers_close(cluster);

@@ -82,12 +82,14 @@ void controllers_learn(struct cluster *cluster)
         }
         if (at < cluster->peer_count) {
             cluster->peers[at]->endpoint = endpoint;
+            cluster->peers[at]->site = PEER_OURS;
         } else if (endpoint.port != 0) {
             /* Without memory for it the others must do. */
             struct controller_peer *peer = peer_add(cluster, &endpoint, row->id);
             if (peer == NULL) {
                 return;
             }
+            peer->site = PEER_OURS;
         }
     }
     if (route_active_controller(metadata) != 0) {
@@ -127,6 +129,10 @@ static void opened(struct session *session)
                       "the controller's metadata is empty, or has another origin");
         return;
     }
+    if (!sites_admit(peer, session)) {
+        session_close(session, STATUS_CLOSING, "its site is not the primary");
+        return;
+    }
     client_log_opened(session, &peer->is_failing);
     restarts_on_opened(peer, session_peer(session)->process);
     peer->open = true;
@@ -160,6 +166,7 @@ static void closed(struct session *session, const struct error *why)
     client_log_closed(session, "a controller", why, &peer->is_failing);
     restarts_on_closed(peer);
     peer->session = NULL;
+    peer->is_tried = true;
     peer->open = false;
     wake_waiters(peer, false);
 }
@@ -174,7 +181,7 @@ static const struct session_handlers handlers = {.opened = opened,
                                                  .called = called,
                                                  .closed = closed};
 
-static void dial(struct controller_peer *peer)
+void controller_dial(struct controller_peer *peer)
 {
     if (peer->session == NULL && !peer->cluster->closing && !token_file_is_awaited(peer->cluster)) {
         struct session_options options = {.loop = peer->cluster->loop,
@@ -192,7 +199,7 @@ bool controller_want(struct controller_peer *peer, struct peer_waiter *waiter)
     if (peer->open) {
         return true;
     }
-    dial(peer);
+    controller_dial(peer);
     list_push(&peer->waiters, &waiter->node);
     return false;
 }
@@ -206,7 +213,7 @@ void controllers_on_credentials(struct cluster *cluster)
         if (is_refused) {
             wake_waiters(peer, false);
         } else if (!list_empty(&peer->waiters)) {
-            dial(peer);
+            controller_dial(peer);
         }
     }
     if (is_refused) {

@@ -3,6 +3,7 @@
 
 #include "client/cluster/cluster.h"
 #include "client/cluster/log.h"
+#include "proto/schema/origin.h"
 
 enum {
     PEERS_MAX = BOOTSTRAP_MAX + 16,
@@ -28,6 +29,8 @@ struct controller_peer {
     bool open, is_failing;
     bool is_down;     /* its session or a dial has failed since a controller was last connected */
     uint64_t process; /* of its last session */
+    enum { PEER_UNKNOWN, PEER_OURS, PEER_OTHER } site; /* sites.c */
+    bool is_tried;                                     /* a dial has ended */
     enum status refused; /* why it would never have us; OK when it would */
     struct list waiters;
 };
@@ -74,6 +77,14 @@ struct cluster {
     struct fallback *fallback;     /* or NULL */
     struct token_file *token_file; /* or NULL */
 
+    struct { /* the one that we use (sites.c) */
+        struct origin origin;
+        bool is_secondary;
+        bool has_moved; /* the metadata are still those of the site before */
+        uint64_t patient_until_ms;
+        struct net_timer search;
+    } site;
+
     struct route *metadata;
     struct metadata_watch watch;
     struct list watchers;
@@ -103,6 +114,8 @@ void controllers_close(struct cluster *cluster);
 void controllers_learn(struct cluster *cluster); /* from new metadata */
 /* Whether its session is open; if not, it is dialled, and `waiter` told. */
 bool controller_want(struct controller_peer *peer, struct peer_waiter *waiter);
+/* Unless it has a session. */
+void controller_dial(struct controller_peer *peer);
 /* Those who wait for the web identity's credentials go on, if it has them or was refused. */
 void controllers_on_credentials(struct cluster *cluster);
 size_t controller_of_id(const struct cluster *cluster, uint32_t id); /* peer_count: none */
@@ -111,6 +124,12 @@ size_t controller_next(struct cluster *cluster, size_t peer);
 /* restarts.c. Before peer->open changes. */
 void restarts_on_opened(struct controller_peer *peer, uint64_t process);
 void restarts_on_closed(struct controller_peer *peer);
+
+/* sites.c */
+/* Whether a session that has just opened is with the site that we use. It may make that our site. */
+bool sites_admit(struct controller_peer *peer, const struct session *session);
+void sites_learn(struct cluster *cluster); /* from new metadata */
+void sites_close(struct cluster *cluster);
 
 /* fallback.c. False: out of memory. */
 bool fallback_open(struct cluster *cluster, const struct endpoint *brokers, size_t count);

@@ -38,7 +38,8 @@ static bool is_behind(struct cluster *cluster, const Weir__MetadataUpdate *updat
     enum { CATCH_UP_MS = 2000 };
     const struct route *known = cluster->metadata;
     struct metadata_watch *watch = &cluster->watch;
-    bool is_older = update->full && update->version < route_version(known) &&
+    bool is_older = update->full && !cluster->site.has_moved &&
+                    update->version < route_version(known) &&
                     update->cluster.len == CLUSTER_ID_BYTES &&
                     memcmp(update->cluster.data, route_cluster(known), CLUSTER_ID_BYTES) == 0;
     if (!is_older || update->active_controller == 0) {
@@ -75,6 +76,7 @@ static bool take(struct cluster *cluster, struct bytes body)
         cluster->watch.catch_up_until_ms = 0;
         cluster->rejection.status = STATUS_OK;
         controllers_learn(cluster);
+        sites_learn(cluster);
         brokers_learn(cluster);
         cluster_changed(cluster);
     }

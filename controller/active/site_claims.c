@@ -95,6 +95,7 @@ static ProtobufCBinaryData claim_content(const struct controller *c, struct aren
     content.until_ms = content.time_ms + 2 * archive_watch_ms(archive);
     bool is_handed = site_was_handed_over(watch_settings(c->watch));
     content.handover = is_handed ? watch_settings(c->watch)->site->handover : NULL;
+    content.successor = is_handed ? content.handover->to : content.successor;
     content.streams = arena_take(arena, (count + 1) * sizeof(Weir__ClaimContent__Stream *));
     db_reads_begin(c->db);
     for (size_t i = 0; i < count && shards < CLAIM_SHARDS_MAX && !arena->failed; i++) {

@@ -31,7 +31,7 @@ struct pausing_worker {
 /* Times are controller_now(). */
 struct site_switch {
     uint64_t id, inherited_id;
-    Weir__Handover__Stage stage;
+    Weir__SiteHandover__Stage stage;
     uint64_t stage_began_ms, fenced_ms;
     uint64_t stage_index; /* of the entry that began the stage */
     struct idmap logs;
@@ -142,7 +142,7 @@ static const char *switch_why_standby_is_not_ready(const struct controller *c, c
 }
 
 static struct handover_facts switch_gather(const struct controller *c,
-                                           const Weir__Handover *handover)
+                                           const Weir__SiteHandover *handover)
 {
     const struct site_switch *s = switch_of(c);
     struct handover_facts facts = {
@@ -160,13 +160,13 @@ static struct handover_facts switch_gather(const struct controller *c,
 
 /* ---- the duty ---- */
 
-static void switch_propose(struct controller *c, const Weir__Handover *handover,
+static void switch_propose(struct controller *c, const Weir__SiteHandover *handover,
                            struct handover_step step)
 {
     const struct site_switch *s = switch_of(c);
-    Weir__Handover next = WEIR__HANDOVER__INIT;
+    Weir__SiteHandover next = WEIR__SITE_HANDOVER__INIT;
     next.id = handover->id;
-    next.stage = (Weir__Handover__Stage)step.stage;
+    next.stage = (Weir__SiteHandover__Stage)step.stage;
     next.failure = step.failure;
     Weir__CmdSite command = WEIR__CMD_SITE__INIT;
     command.action = SITE_ACTION(HAND_OVER);
@@ -187,7 +187,7 @@ static void switch_propose(struct controller *c, const Weir__Handover *handover,
 
 static uint64_t switch_tick(struct controller *c)
 {
-    const Weir__Handover *handover = site_handover(watch_settings(c->watch));
+    const Weir__SiteHandover *handover = site_handover(watch_settings(c->watch));
     if (handover == NULL || handover->stage == SITE_HANDOVER(HANDED)) {
         return 0;
     }
@@ -211,7 +211,7 @@ static void switch_forget(struct controller *c)
 static void switch_applied(struct controller *c, const struct db_changes *changes)
 {
     struct site_switch *s = switch_of(c);
-    const Weir__Handover *handover = site_handover(watch_settings(c->watch));
+    const Weir__SiteHandover *handover = site_handover(watch_settings(c->watch));
     if (!changes->settings || (handover != NULL && handover->id == s->inherited_id)) {
         return;
     }
@@ -230,7 +230,7 @@ static void switch_applied(struct controller *c, const struct db_changes *change
 
 static uint64_t switch_begin_duty(struct controller *c)
 {
-    const Weir__Handover *handover = site_handover(watch_settings(c->watch));
+    const Weir__SiteHandover *handover = site_handover(watch_settings(c->watch));
     switch_of(c)->inherited_id = handover != NULL ? handover->id : 0;
     return controller_now(c);
 }
@@ -322,7 +322,7 @@ void handle_site_switch(struct controller *c, struct session_call *call, Weir__S
                             obstacle);
         return;
     }
-    Weir__Handover handover = WEIR__HANDOVER__INIT;
+    Weir__SiteHandover handover = WEIR__SITE_HANDOVER__INIT;
     handover.id = in->id;
     handover.to = in->to;
     handover.stage = SITE_HANDOVER(PAUSING);

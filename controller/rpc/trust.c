@@ -63,7 +63,9 @@ Weir__Standing *trust_standing(void *data)
         trust->standing.is_recorded = settings->origin != NULL && !db_is_to_be_renewed(c->db);
         trust->standing.applied = db_meta(c->db)->applied_index;
         trust->standing.has_brokers = brokers > 0;
-        trust->standing.is_secondary = site_is_secondary(settings);
+        trust->standing.is_secondary =
+            site_is_secondary(settings) ||
+            (db_is_to_be_renewed(c->db) && site_handover(settings) != NULL);
         trust->standing.is_unconfirmed = controller_awaits_escrow(c);
         trust->standing.is_in_use = streams > 0 || brokers >= REPLICAS_PER_SHARD;
     }

@@ -10,7 +10,7 @@ enum {
     HANDOVER_FENCED_MS = 60000,  /* writes are refused for at most so long, unless it succeeds */
 };
 
-/* The numbers are those of Handover.Stage in proto/schema/metadata.proto. */
+/* The numbers are those of SiteHandover.Stage in proto/schema/metadata.proto. */
 enum handover_stage {
     HANDOVER_NONE,
     HANDOVER_PAUSING,  /* workers finish what they have begun. Clients notice nothing */

@@ -17,11 +17,11 @@
     X(state)          \
     X(lease)          \
     X(since_ms) X(chain_ms) X(first_line) X(resumed_end) X(frozen_end) X(empty_ms) X(scrub_offset)
-#define CHANGE_FIELDS(X)                                                              \
-    X(kind)                                                                           \
-    X(shard)                                                                          \
-    X(line) X(lease) X(time_ms) X(scrub_offset) X(is_empty) X(is_floor) X(generation) \
-        X(has_siblings)
+#define CHANGE_FIELDS(X) \
+    X(kind)              \
+    X(shard)             \
+    X(line)              \
+    X(lease) X(time_ms) X(scrub_offset) X(is_empty) X(is_floor) X(generation) X(has_siblings)
 
 #define COPY(field) out->field = in->field;
 

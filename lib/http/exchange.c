@@ -69,6 +69,15 @@ static void discharge(struct http_exchange *exchange)
     }
 }
 
+void http_request_warn(struct http_request *request)
+{
+    struct http_connection *connection =
+        CONTAINER_OF(request, struct http_exchange, request)->connection;
+    if (connection != NULL) {
+        connection_warn(connection);
+    }
+}
+
 enum status http_request_verified(struct http_request *request, const char *principal)
 {
     struct http_exchange *exchange = CONTAINER_OF(request, struct http_exchange, request);

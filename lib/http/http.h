@@ -61,6 +61,9 @@ const struct http_header *http_header_find(const struct http_request *request, c
  * that this one ends with its answers. NO_MEMORY. */
 NODISCARD enum status http_request_verified(struct http_request *request, const char *principal);
 
+/* Its client is to come by another connection next time, as with http_server_warn(). */
+void http_request_warn(struct http_request *request);
+
 /* ---- answers ----
  *
  * The front adds Date, Content-Length or chunks, and Connection where it closes. Names are ours

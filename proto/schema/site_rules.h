@@ -11,7 +11,7 @@
 #define START_KIND(name)    WEIR__SITE_START__KIND__##name
 #define START_STEP(name)    WEIR__SITE_START__STEP__##name
 #define SITE_ROLE(name)     WEIR__SITE_REPORT__ROLE__##name
-#define SITE_HANDOVER(name) WEIR__HANDOVER__STAGE__##name
+#define SITE_HANDOVER(name) WEIR__SITE_HANDOVER__STAGE__##name
 
 /* `settings` may be NULL. */
 static inline Weir__Site__Fence site_fence(const Weir__ClusterSettings *settings)
@@ -74,15 +74,15 @@ static inline bool site_has_claimed(const Weir__ClusterSettings *settings)
 /* ---- a planned switch (lib/archive/handover.h). `settings` may be NULL ---- */
 
 /* NULL: none is under way or done. */
-static inline const Weir__Handover *site_handover(const Weir__ClusterSettings *settings)
+static inline const Weir__SiteHandover *site_handover(const Weir__ClusterSettings *settings)
 {
-    const Weir__Handover *last =
+    const Weir__SiteHandover *last =
         settings != NULL && settings->site != NULL ? settings->site->handover : NULL;
     return last != NULL && last->stage != SITE_HANDOVER(NONE) ? last : NULL;
 }
 
 static inline bool site_handover_has_reached(const Weir__ClusterSettings *settings,
-                                             Weir__Handover__Stage stage)
+                                             Weir__SiteHandover__Stage stage)
 {
     return site_handover(settings) != NULL && site_handover(settings)->stage >= stage;
 }
@@ -108,5 +108,6 @@ static inline bool site_has_arrived(const Weir__ClusterSettings *settings)
 /* Clients that name several sites are to use another one. */
 static inline bool site_is_secondary(const Weir__ClusterSettings *settings)
 {
-    return site_is_replaced(settings) || site_was_handed_over(settings);
+    return site_is_replaced(settings) || site_is_standby(settings) ||
+           site_was_handed_over(settings);
 }

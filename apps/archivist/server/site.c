@@ -50,7 +50,7 @@ void site_take_reply(struct worker *worker, const Weir__ClaimsReply *reply)
     const Weir__Site *in = reply != NULL ? reply->site : NULL;
     site->has_claims = reply != NULL;
     site->fence = in != NULL ? in->fence : SITE_FENCE(OPEN);
-    const Weir__Handover *handover = in != NULL ? in->handover : NULL;
+    const Weir__SiteHandover *handover = in != NULL ? in->handover : NULL;
     site->handover = handover != NULL ? handover->id : 0;
     site->handover_stage = handover != NULL ? handover->stage : SITE_HANDOVER(NONE);
     site->token = reply != NULL ? reply->token : 0;

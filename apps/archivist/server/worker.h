@@ -108,7 +108,7 @@ struct site_view {
     Weir__Site__Fence fence;
     struct claim_standing standing;
     uint64_t handover; /* the id of a planned switch */
-    Weir__Handover__Stage handover_stage;
+    Weir__SiteHandover__Stage handover_stage;
     uint64_t token;
     bool is_looking;
     uint64_t looks, sent;                    /* their count; the one in the current sync, or 0 */

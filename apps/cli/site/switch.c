@@ -19,11 +19,11 @@ enum {
 struct switching {
     struct program *program;
     Weir__SiteSwitch request;
-    Weir__Handover__Stage shown;
+    Weir__SiteHandover__Stage shown;
     uint64_t shown_ms; /* steady */
 };
 
-static void switch_show_stage(struct switching *s, Weir__Handover__Stage stage)
+static void switch_show_stage(struct switching *s, Weir__SiteHandover__Stage stage)
 {
     static const char *const texts[] = {
         [SITE_HANDOVER(PAUSING)] = "pausing deliveries and subscribers",
@@ -59,7 +59,7 @@ static int switch_show_success(const struct switching *s)
 /* False: it is still under way. A profile that names both sites may have reached the next primary. */
 static bool switch_has_ended(struct switching *s, const Weir__Site *site, int *out_code)
 {
-    const Weir__Handover *handover = site != NULL ? site->handover : NULL;
+    const Weir__SiteHandover *handover = site != NULL ? site->handover : NULL;
     bool is_ours = handover != NULL && handover->id == s->request.id;
     if ((site != NULL && site->arrival == s->request.id) ||
         (is_ours && handover->stage == SITE_HANDOVER(HANDED) &&

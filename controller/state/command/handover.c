@@ -10,14 +10,15 @@
 static void handover_forget(Weir__Site *site)
 {
     if (site->handover != NULL) {
-        weir__handover__free_unpacked(site->handover, NULL);
+        weir__site_handover__free_unpacked(site->handover, NULL);
         site->handover = NULL;
     }
 }
 
-static void handover_begin(struct db *db, const Weir__Handover *in, Weir__ClusterSettings *settings)
+static void handover_begin(struct db *db, const Weir__SiteHandover *in,
+                           Weir__ClusterSettings *settings)
 {
-    Weir__Handover *handover = malloc(sizeof(*handover));
+    Weir__SiteHandover *handover = malloc(sizeof(*handover));
     char *to = strdup(in->to);
     if (handover == NULL || to == NULL) {
         free(handover);
@@ -25,7 +26,7 @@ static void handover_begin(struct db *db, const Weir__Handover *in, Weir__Cluste
         db_abort(db, STATUS_NO_MEMORY, "out of memory");
         return;
     }
-    weir__handover__init(handover);
+    weir__site_handover__init(handover);
     handover->id = in->id;
     handover->to = to;
     handover->stage = SITE_HANDOVER(PAUSING);
@@ -62,7 +63,7 @@ static void handover_note_ends(struct db *db, const Weir__CmdSite *in)
 
 void handover_move(struct db *db, const Weir__CmdSite *in, Weir__ClusterSettings *settings)
 {
-    const Weir__Handover *next = in->handover, *current = site_handover(settings);
+    const Weir__SiteHandover *next = in->handover, *current = site_handover(settings);
     Weir__Site *site = settings->site;
     if (next == NULL || site_was_handed_over(settings)) {
         return;
