@@ -60,6 +60,17 @@ const struct archive_worker *archive_workers(const struct controller *c, size_t 
     return own(c)->workers;
 }
 
+bool archive_has_working_worker(const struct controller *c)
+{
+    const struct archive *a = own(c);
+    for (size_t i = 0; i < a->count; i++) {
+        if (archive_worker_is_here(c, &a->workers[i]) && a->workers[i].error[0] == '\0') {
+            return true;
+        }
+    }
+    return false;
+}
+
 struct archive_confirmed *archive_confirmed(const struct controller *c)
 {
     return &own(c)->confirmed;

@@ -50,6 +50,8 @@ static inline bool archive_worker_is_here(const struct controller *c,
 {
     return controller_now(c) < worker->gone_ms;
 }
+/* Whether a worker is here whose last request to the store has not failed. */
+bool archive_has_working_worker(const struct controller *c);
 /* The newest cut that a worker has reported, in cluster time. 0: none, as without `covers_all`. */
 uint64_t archive_cut_ms(const struct controller *c);
 /* Of the newest state that a worker has reported. 0: none. */

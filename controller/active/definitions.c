@@ -16,7 +16,7 @@
 #include "controller/state/secret/secret.h"
 #include "lib/delivery/spec/heartbeat.h"
 #include "lib/delivery/spec/hidden.h"
-#include "lib/delivery/spec/report.h"
+#include "lib/delivery/spec/rest.h"
 #include "lib/delivery/spec/spec.h"
 #include "lib/delivery/spec/target.h"
 #include "proto/schema/command_version.h"

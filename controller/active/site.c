@@ -13,6 +13,7 @@
 enum {
     SITE_TICK_MS = 500,
     STARTING_MS = 30000,      /* A42: writes wait for a look at most so long */
+    STARTING_ALONE_MS = 3000, /* or so long, if no look is to be expected */
     BROKERS_RETURN_MS = 3000, /* to a controller that has just become active */
     BEHIND_FOR_MS = 2000,     /* the lag can seem greater for a moment, when workers come or go */
     BEHIND_GRACE_MS = 10000,  /* and for longer, to a controller that has just become active */
@@ -231,16 +232,25 @@ static uint64_t site_behind_ms(const struct controller *c)
     return behind_ms;
 }
 
+/* A cluster that archives as in release 1.2 must serve after a restart also without its store or its
+ * workers, as it did then. Only --all and --max-behind ask for the long wait. */
+static uint64_t site_starting_ms(const struct controller *c)
+{
+    const Weir__ArchiveSettings *archive = archive_settings(c);
+    return archive_needs_claims(archive) || archive_has_working_worker(c) ? STARTING_MS
+                                                                          : STARTING_ALONE_MS;
+}
+
 static Weir__Site__Fence site_wanted_fence(struct controller *c)
 {
     struct site_watch *w = site_of(c);
     const Weir__ArchiveSettings *archive = archive_settings(c);
     uint64_t now_ms = controller_now(c), limit_ms = archive->max_behind_ms;
     if (w->fence == SITE_FENCE(STARTING)) {
-        return w->has_looked                         ? SITE_FENCE(OPEN)
-               : now_ms < w->fenced_ms + STARTING_MS ? SITE_FENCE(STARTING)
-               : limit_ms != 0                       ? SITE_FENCE(BEHIND)
-                                                     : SITE_FENCE(OPEN);
+        return w->has_looked                                 ? SITE_FENCE(OPEN)
+               : now_ms < w->fenced_ms + site_starting_ms(c) ? SITE_FENCE(STARTING)
+               : limit_ms != 0                               ? SITE_FENCE(BEHIND)
+                                                             : SITE_FENCE(OPEN);
     }
     if (limit_ms == 0) {
         w->timely_ms = now_ms;
@@ -263,6 +273,12 @@ static void site_tend_fence(struct controller *c)
     command.action = SITE_ACTION(FENCE);
     command.from = site_of(c)->fence;
     command.to = site_wanted_fence(c);
+    if (command.from == SITE_FENCE(STARTING) && command.to == SITE_FENCE(OPEN) &&
+        !site_of(c)->has_looked) {
+        trace(TRACE_WARNING, "site", "%s, so writes go on without a look at the claims",
+              site_starting_ms(c) == STARTING_MS ? "30 s have passed"
+                                                 : "no worker reaches the store");
+    }
     if (command.to != command.from) {
         site_propose(c, &command);
     }

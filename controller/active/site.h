@@ -32,7 +32,7 @@ Weir__ClaimContent *site_read_claim(const struct controller *c, const Weir__Foun
 
 /* ---- site_switch.c ---- */
 
-/* A worker's struct rest_report (lib/delivery/spec/report.h). */
+/* A worker's struct rest_report (lib/delivery/spec/rest.h). */
 void site_switch_take_rest(struct controller *c, struct bytes body);
 void site_switch_take_logs(struct controller *c, const Weir__ArchiveSync *in);
 

@@ -9,7 +9,7 @@
 #include "controller/active/site.h"
 #include "controller/state/db/kafka_groups.h"
 #include "lib/archive/handover.h"
-#include "lib/delivery/spec/report.h"
+#include "lib/delivery/spec/rest.h"
 
 enum {
     SWITCH_TICK_MS = 100,
@@ -258,17 +258,6 @@ static bool switch_has_unarchived(const struct controller *c)
     return false;
 }
 
-static bool switch_has_archivist(const struct controller *c)
-{
-    size_t count = 0;
-    const struct archive_worker *workers = archive_workers(c, &count);
-    bool has_one = false;
-    for (size_t i = 0; i < count; i++) {
-        has_one |= archive_worker_is_here(c, &workers[i]) && workers[i].error[0] == '\0';
-    }
-    return has_one;
-}
-
 /* NULL: the switch may begin. */
 static const char *switch_obstacle(const struct controller *c, const Weir__SiteSwitch *in)
 {
@@ -287,7 +276,7 @@ static const char *switch_obstacle(const struct controller *c, const Weir__SiteS
         (settings->site->is_restored && !site_has_claimed(settings))) {
         return "the cluster is not the primary yet: see weirctl site status";
     }
-    if (!switch_has_archivist(c)) {
+    if (!archive_has_working_worker(c)) {
         return "no weir-archivist reaches the store: see weirctl archive status";
     }
     if (!in->accept_loss && switch_has_unarchived(c)) {

@@ -21,6 +21,13 @@ static inline bool archive_would_cover(const Weir__ArchiveSettings *archive,
            (stream->encrypted || archive->allows_clear);
 }
 
+/* It uses a setting that release 1.2 lacked, so it may rely on more: on a store that lets it list the
+ * claims, and on a worker after a restart (A42). */
+static inline bool archive_needs_claims(const Weir__ArchiveSettings *archive)
+{
+    return archive->covers_all || archive->max_behind_ms != 0;
+}
+
 /* A retention by size needs brokers that hold all records, since only they count the bytes. */
 static inline bool archive_forbids_size(const Weir__StreamAttributes *stream)
 {

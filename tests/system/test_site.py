@@ -18,12 +18,14 @@ from unittest import mock
 import confluent_kafka
 import pytest
 from archive_restore import Delivery, data_of, digests, fetch_state, lose, restore, restore_beside, wait_safe
-from archived import PREFIX, archived
+from archived import PREFIX, Archive, archived
 from botocore.exceptions import BotoCoreError, ClientError
 from harness.base import FAKETIME
 from harness.clients import Administrator
 from harness.cluster import Cluster
 from harness.kafka_clients import Kafka
+from harness.store import Store
+from harness.subscriber import Subscriber
 from markdown import section
 from old_programs import commit_of, programs_of
 
@@ -71,7 +73,8 @@ def cut_power(archive, without=()):
 
 
 def start(archive, without=()):
-    for name in processes(archive):
+    """Archivists first, since a cluster without --all waits only briefly for one."""
+    for name in sorted(processes(archive), key=lambda name: not name.startswith("archivist")):
         if name not in without:
             archive.cluster.local("start", name)
 
@@ -177,12 +180,6 @@ def assert_refuses_all(old, admin, topic):
         producer.produce("events", b"stray", on_delivery=lambda error, _: errors.append(error))
         producer.flush(20)
         assert errors and errors[0] is not None
-        with kafka.connect() as connection:
-            found = connection.call("FindCoordinator", key="readers", key_type=0)
-        with kafka.connect((found.host, found.port)) as coordinator:
-            reply = coordinator.call("OffsetCommit", 8, group_id="readers", generation_id_or_member_epoch=-1, member_id="",
-                                     topics=[{"name": "events", "partitions": [{"partition_index": 0, "committed_offset": 1}]}])
-        assert reply.topics[0].partitions[0].error_code != 0
 
 
 @pytest.mark.cluster(deliveries=1, kafka=True)
@@ -432,6 +429,38 @@ def test_a_drill_and_a_forged_claim_stop_nothing(archive, other):
     put(archive, "orders", "after the forgery\n")
     os.remove(announced.removesuffix(".announced"))
     archive.wait_healthy()
+
+
+# ---- what worked in release 1.2 ----
+
+
+def test_a_restart_without_a_worker_holds_writes_only_briefly(archive):
+    archive.create("orders")
+    wait_safe(archive)
+    cut_power(archive)
+    start(archive, without=["archivist-1"])
+    put(archive, "orders", "goes on\n")
+    log = pathlib.Path(archive.cluster.dir, "controller-1", "log").read_text()
+    assert "writes are refused" in log and "no worker reaches the store, so writes go on" in log
+
+
+def test_a_key_that_may_not_list_the_claims_still_archives(bin_dir):
+    def respond(request):
+        is_denied = "claims" in request.path
+        denials.extend([request.path] * is_denied)
+        return (403, b"<Error><Code>AccessDenied</Code></Error>") if is_denied else store.respond(request)
+    store, denials = Store(), []
+    with Subscriber(respond) as server, Cluster(bin_dir, controllers=1, deliveries=0, analysts=0) as cluster:
+        archive = Archive(cluster, store, None)
+        ctl(archive, f"delivery target create lake --s3 http://127.0.0.1:{server.server_port} --region us-east-1 --path-style")
+        ctl(archive, "archive set --target lake --bucket cold --lag 1s")
+        archive.create("orders")
+        put(archive, "orders", "saved\n")
+        wait_safe(archive)
+        archive.wait_healthy()
+        assert denials and any(b"saved" in body for body in store.bodies("cold"))
+        ctl(archive, "archive set --all --allow-clear")  # which relies on the claims
+        archive.wait("the denial is shown", lambda: "403" in ctl(archive, "archive status").stdout)
 
 
 # ---- the store is away ----

@@ -288,6 +288,15 @@ static enum status visit_key(void *context, const char *key, uint64_t bytes)
     return visitor->status;
 }
 
+/* A key from the time of release 1.2 may be allowed only the lines. Then it can write no claim either. */
+static bool may_lack_claims(struct lane *lane, const char *prefix)
+{
+    worker_lock(lane->worker);
+    bool may_lack = lane->worker->site.may_lack_claims && strcmp(prefix, CLAIM_PREFIX) == 0;
+    worker_unlock(lane->worker);
+    return may_lack;
+}
+
 /* Repairs adopt the objects that they find, and sweeps delete what those replace. */
 static enum status walk(struct lane *lane, const char *prefix, bool only_folders,
                         struct visitor *visitor, struct error *error)
@@ -302,9 +311,10 @@ static enum status walk(struct lane *lane, const char *prefix, bool only_folders
                                             .context = visitor};
     visitor->root_bytes = strlen(lane->location.root);
     enum status status = presence_confirm(lane, false, error);
-    status = status == STATUS_OK
-                 ? objects_each(lane->objects, &lane->location.target, &listing, error)
-                 : status;
+    if (status == STATUS_OK) {
+        status = objects_each(lane->objects, &lane->location.target, &listing, error);
+        status = status == STATUS_DENIED && may_lack_claims(lane, prefix) ? STATUS_OK : status;
+    }
     return visitor->status != STATUS_OK ? visitor->status
                                         : count(lane, STORE_LIST, 0, status, error);
 }

@@ -13,6 +13,7 @@
 #include "client/admin/admin.h"
 #include "lib/archive/local.h"
 #include "lib/archive/wire.h"
+#include "proto/schema/archive_rules.h"
 #include "proto/schema/command_version.h"
 
 enum {
@@ -258,6 +259,7 @@ static void take_cuts(struct worker *worker, const Weir__ArchiveSettings *in,
     struct archive_view *view = &worker->view;
     view->has_version_8 = reply->command_version >= COMMAND_VERSION_8;
     worker->writes_cuts = in->covers_all;
+    worker->site.may_lack_claims = reply->settings != NULL && !archive_needs_claims(in);
     bool holds = in->line == view->line && view->cut_ms <= reply->time_ms;
     view->cut_ms = max_u64(holds ? view->cut_ms : 0, reply->cut_ms);
     view->restored_cut_count = min_u64(in->n_cuts, ARCHIVE_CUTS_MAX);

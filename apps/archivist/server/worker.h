@@ -103,8 +103,9 @@ struct written_pack {
 
 /* What the controllers say of the cluster's claim, and this worker's looks at the claims. Times are steady. */
 struct site_view {
-    bool has_claims; /* the cluster has reached version 8 of commands */
-    bool has_own;    /* standing.rank is its own claim */
+    bool has_claims;      /* the cluster has reached version 8 of commands */
+    bool has_own;         /* standing.rank is its own claim */
+    bool may_lack_claims; /* a denied listing of them counts as an empty one */
     Weir__Site__Fence fence;
     struct claim_standing standing;
     uint64_t handover; /* the id of a planned switch */

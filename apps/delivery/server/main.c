@@ -8,7 +8,7 @@
 #include "apps/delivery/server/server.h"
 #include "apps/delivery/transfer/results.h"
 #include "apps/topics/server/topics.h"
-#include "lib/delivery/spec/report.h"
+#include "lib/delivery/spec/rest.h"
 #include "lib/objects/credentials.h"
 #include "lib/objects/objects.h"
 #include "lib/objects/proxy.h"

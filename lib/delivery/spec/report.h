@@ -8,14 +8,6 @@ enum { REPORT_TROUBLE_BYTES = 256, REPORT_WORKER_BYTES = 33, REPORT_RECORD_BYTES
 /* What workers report of themselves is of no definition: their ids, every two seconds. */
 #define MEMBERS_DEFINITION UINT64_MAX
 
-/* With each poll, a worker tells the controller whether a planned switch must still wait for it. The
- * struct is the body of a report of this definition. */
-#define REST_DEFINITION (UINT64_MAX - 2)
-struct rest_report {
-    char process[32]; /* its id */
-    uint8_t rests;    /* 1: it runs no delivery, and has left all topics */
-};
-
 enum report_result { REPORT_NOT_INVOKED, REPORT_SUCCEEDED, REPORT_FAILED, REPORT_NO_CONSUMER };
 
 struct report {

@@ -11,12 +11,13 @@ set_target_properties(weir_archive_sim PROPERTIES OUTPUT_NAME weir-archive-sim)
 
 # weir-sites-sim does the same for the claims of several clusters.
 weir_program(weir_sites_sim
-    SOURCES sites.c ${CMAKE_SOURCE_DIR}/apps/archivist/core/claims.c ${CMAKE_SOURCE_DIR}/lib/archive/claim.c
+    SOURCES sites.c switches.c ${CMAKE_SOURCE_DIR}/lib/archive/handover.c
+            ${CMAKE_SOURCE_DIR}/apps/archivist/core/claims.c ${CMAKE_SOURCE_DIR}/lib/archive/claim.c
     LINK base)
 target_compile_definitions(weir_sites_sim PRIVATE WEIR_MUTANTS)
 set_target_properties(weir_sites_sim PROPERTIES OUTPUT_NAME weir-sites-sim)
 add_test(NAME sim/sites COMMAND weir_sites_sim --count 300)
-foreach(mutant RANGE 40 45)
+foreach(mutant RANGE 40 49)
     add_test(NAME sim/sites_without_rule_${mutant} COMMAND weir_sites_sim --count 300 --mutant ${mutant})
     set_tests_properties(sim/sites_without_rule_${mutant} PROPERTIES PASS_REGULAR_EXPRESSION "seed [0-9]+ FAILED")
 endforeach()

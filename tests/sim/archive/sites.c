@@ -2,7 +2,8 @@
  *
  * Clusters that share an archive lose their power, return, are restored, drilled and adopted, and lose
  * their way to the store. They run the real look at the claims (apps/archivist/core/claims.h) and the real
- * rules (lib/archive/claim.h); what the controllers do with a verdict is a model. */
+ * rules (lib/archive/claim.h); what the controllers do with a verdict is a model. Each seed also runs the
+ * planned switches of switches.c. */
 #include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,6 +12,7 @@
 #include "base/cleanup.h"
 #include "base/minmax.h"
 #include "base/rng.h"
+#include "tests/sim/archive/switches.h"
 
 enum {
     SITES_MAX = 6,
@@ -368,7 +370,9 @@ int main(int argc, char **argv)
         world.has_trace = has_trace;
         rng_init(&world.rng, seed);
         run_seed();
+        switches_run_seed(seed, has_trace);
     }
+    has_all &= switches_report() || count < SEEDS_FOR_ALL_SITUATIONS;
     for (size_t i = 0; i < SITUATIONS; i++) {
         printf("%s %llu\n", names[i], (unsigned long long)seen[i]);
         has_all &= seen[i] > 0 || count < SEEDS_FOR_ALL_SITUATIONS;
