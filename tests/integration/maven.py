@@ -1,6 +1,7 @@
 """Java programs of the tests, with third-party libraries from a Maven repository in build/aws-libraries.
 
-Run as a program, which scripts/setup-full does, it downloads all of LIBRARIES and Elasticsearch. Tests only compile and run."""
+Run as a program, which scripts/setup-full does, it downloads all of LIBRARIES, Elasticsearch and Apicurio Registry.
+Tests only compile and run."""
 import os
 import shutil
 import subprocess
@@ -14,6 +15,8 @@ SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "java")
 PLUGIN = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1"
 SEARCH_VERSION = "7.17.28"
 ELASTICSEARCH = os.path.join(FOLDER, f"elasticsearch-{SEARCH_VERSION}")
+APICURIO_VERSION = "2.3.1.Final"
+APICURIO = os.path.join(FOLDER, f"apicurio-{APICURIO_VERSION}")
 # Each folder of FOLDER: its POM, and the POM's properties.
 LIBRARIES = {
     **{version: ("pom.xml", f"-Dclient={version}") for version in ("3.5.1", "3.1.1", "2.7.2")},
@@ -32,6 +35,7 @@ LIBRARIES = {
     "iceberg": ("iceberg.xml",),
     "nessie": ("nessie.xml",),
     "debezium": ("debezium.xml",),
+    "glue-serde": ("one.xml", "-Dgroup=software.amazon.glue", "-Dartifact=schema-registry-serde", "-Dwanted=1.1.25"),
 }
 THRIFTY = "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"  # these programs end before optimising them pays
 OPENED = [f"--add-opens=java.base/java.{package}=ALL-UNNAMED" for package in ("util", "lang", "time")]  # as Flink's scripts start it
@@ -87,6 +91,19 @@ def fetch_elasticsearch():
     subprocess.run(["unzip", "-q", f"elasticsearch-{SEARCH_VERSION}.zip"], cwd=unpacked, check=True)
     os.rename(os.path.join(unpacked, os.path.basename(ELASTICSEARCH)), ELASTICSEARCH)
     shutil.rmtree(unpacked)
+
+
+def fetch_apicurio() -> None:
+    if os.path.isdir(APICURIO):
+        return
+    print("setup: installing Apicurio Registry", flush=True)
+    unpacked, archive = APICURIO + ".new", f"apicurio-registry-app-{APICURIO_VERSION}-all.tar.gz"
+    shutil.rmtree(unpacked, ignore_errors=True)
+    os.makedirs(unpacked)
+    maven("copy", f"-Dartifact=io.apicurio:apicurio-registry-app:{APICURIO_VERSION}:tar.gz:all", "-DoutputDirectory=.", cwd=unpacked)
+    subprocess.run(["tar", "xzf", archive], cwd=unpacked, check=True)
+    os.remove(os.path.join(unpacked, archive))
+    os.rename(unpacked, APICURIO)
 
 
 def compile_source(name, source):
@@ -173,6 +190,7 @@ def main():
         for name, entry in LIBRARIES.items():
             fetch(name, *entry)
         fetch_elasticsearch()
+        fetch_apicurio()
     except Failed as problem:
         return f"setup: {problem}"
     return 0
