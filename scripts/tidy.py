@@ -156,7 +156,7 @@ PARTS = {
                     "lib/objects lib/oidc lib/process lib/topics proto/net lib/gzip lib/record",
     "apps/cli": "lib/flow lib/access lib/analytics lib/archive apps/status lib/topics lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec "
                 "apps/analytics/definition apps/analytics/live lib/usage lib/record lib/record/file lib/gzip lib/sql/plan "
-                "apps/registry apps/analytics/prepare apps/analytics/stated apps/analytics/tables lib/sql/task "
+                "apps/registry lib/serde apps/analytics/prepare apps/analytics/stated apps/analytics/tables lib/sql/task "
                 "client/admin client/queue client/reader proto/schema proto/wire lib/kafka_topic",
 }
 # Folders whose headers are all public; and everywhere the list of what mutants leave out.

@@ -29,8 +29,8 @@ weir_library(delivery_database SOURCES database/commits.c database/connection.c 
     database/follow.c database/changes.c database/upsert.c database/copy.c database/pool.c database/mark.c database/pg_type.c
     database/time_array.c LINK delivery_parcel objects aws PkgConfig::CURL PkgConfig::OPENSSL PkgConfig::PQ m)
 weir_library(delivery_sink SOURCES sink/sink.c LINK delivery_database)
-weir_library(delivery_context SOURCES context/plan.c context/targets.c context/memory.c context/notify.c
-    LINK analytics_snapshots topics delivery_window delivery_evaluate delivery_catalog delivery_sink worker)
+weir_library(delivery_context SOURCES context/plan.c context/targets.c context/memory.c context/notify.c context/decode.c
+    LINK registry analytics_snapshots topics delivery_window delivery_evaluate delivery_catalog delivery_sink worker)
 weir_library(delivery_function SOURCES function/transform.c function/invoke.c function/invoking.c function/messages.c
     function/poller.c LINK delivery_context)
 weir_library(delivery_transfer SOURCES transfer/send.c transfer/requests.c transfer/retry.c transfer/counts.c transfer/flaws.c

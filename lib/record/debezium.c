@@ -322,7 +322,7 @@ static bool is_placeholder(struct bytes value)
 }
 
 /* Events mostly repeat the last one. */
-static bool collect_schema(struct buf *schemas, struct bytes fields)
+bool debezium_collect_schema(struct buf *schemas, struct bytes fields)
 {
     enum { SCHEMAS_BYTES_MAX = 4 * 1024 * 1024 };
     bool is_known =
@@ -357,7 +357,7 @@ static enum status write_change(const struct envelope *event, struct bytes flat,
     }
     cursor = scan_of(fields, NULL);
     out->failed |= options.schemas != NULL && fields.size > 0 && fields.data[0] == '[' &&
-                   !collect_schema(options.schemas, fields);
+                   !debezium_collect_schema(options.schemas, fields);
     json_object_begin(out, NULL);
     for (size_t count = 0; next_pair(&row, &raw, &value); count++) {
         if (count == COLUMNS_MAX || scan_decode(&row, &raw, &name) != STATUS_OK) {

@@ -31,6 +31,10 @@ struct debezium_options {
 NODISCARD enum status debezium_read(struct bytes event, struct debezium_options options,
                                     struct json *out, struct error *error);
 
+/* Adds a list of Kafka Connect's fields to debezium_options.schemas, unless it is there. False: out of
+ * memory. */
+NODISCARD bool debezium_collect_schema(struct buf *schemas, struct bytes fields);
+
 #define DEBEZIUM_UNKNOWN_UNIT "its unit is unknown; include the schema in Debezium's events"
 
 /* Why a number from an event without a schema cannot be read as a timestamp; NULL: it can. */

@@ -142,6 +142,11 @@ static enum status take_special(const struct program *program, struct spec *out,
     out->no_ids |= given->no_ids;
     out->envelopes |= given->envelopes;
     out->backup_all |= given->backup_all;
+    if (status == STATUS_OK && strstr(out->registry, "://") != NULL) {
+        status = error_set(error, STATUS_INVALID,
+                           "--registry takes the name of a target, which weirctl delivery target "
+                           "create NAME --registry URL makes");
+    }
     status = status == STATUS_OK ? delivery_take_input_format(program, &out->input, error) : status;
     return status == STATUS_OK && strcmp(out->columns, "auto") == 0
                ? delivery_infer_columns(program, out, error)
@@ -177,6 +182,7 @@ static enum status take_texts(const struct program *program, struct spec *out, s
         {given->table_columns, "--table-columns", out->table_columns, sizeof(out->table_columns)},
         {given->copy_options, "--copy-options", out->copy_options, sizeof(out->copy_options)},
         {separator, "--input-delimiter", out->input_delimiter, sizeof(out->input_delimiter)},
+        {values_text(&values, "--registry"), "--registry", out->registry, sizeof(out->registry)},
         {given->through, "--through", out->function, sizeof(out->function)},
         {given->backup, "--backup", out->backup, sizeof(out->backup)},
         {given->backup_bucket, "--backup-bucket", out->backup_bucket, sizeof(out->backup_bucket)},
@@ -334,6 +340,18 @@ static int check_backup(struct program *program, const struct spec *spec)
                : code;
 }
 
+static int check_registry(struct program *program, const char *name)
+{
+    static struct target target;
+    if (name[0] == '\0') {
+        return EXIT_CODE_OK;
+    }
+    int code = delivery_find_target(program, name, &target);
+    return code == EXIT_CODE_OK && !target_traits(&target)->has_schemas
+               ? program_fail(program, WEIR_INVALID, "target %s was not created with --registry", name)
+               : code;
+}
+
 /* Only an update of the columns alters a table that exists, and only the one that it names. */
 static void choose_evolution(const struct program *program, bool is_new, enum target_type type,
                              struct spec *spec)
@@ -374,6 +392,7 @@ static int check_names(struct program *program, bool is_new, struct spec *spec)
                ? check_store(program, spec->target, &target, spec->bucket, "--bucket")
                : code;
     code = code == EXIT_CODE_OK ? check_backup(program, spec) : code;
+    code = code == EXIT_CODE_OK ? check_registry(program, spec->registry) : code;
     if (code == EXIT_CODE_OK && spec->function[0] != '\0') {
         code = delivery_find_target(program, spec->function, &function);
         if (code == EXIT_CODE_OK && !target_traits(&function)->is_function) {

@@ -5,6 +5,7 @@
 #include "apps/analytics/stated/stated.h"
 #include "apps/cli/common/args.h"
 #include "apps/cli/delivery/delivery.h"
+#include "apps/registry/registry.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/json_reader.h"
@@ -179,6 +180,9 @@ struct sample {
     struct weir_reader_options from;
     uint64_t wanted, records;
     uint64_t bytes, bytes_max; /* of rows; the last record may exceed it; 0: no limit */
+    const char *registry_name; /* NULL or "": none */
+    struct registry *registry; /* while the stream is read */
+    struct error undecoded;    /* of the last record that a schema has not decoded */
     struct infer *infer;
     struct buf schemas; /* of Debezium's events */
     struct infer_counts counts;
@@ -233,6 +237,37 @@ static void sample_record(struct sample *sample, struct bytes record)
     sample->records++;
 }
 
+/* Fails if a schema cannot be had now. */
+static enum weir_status sample_framed(const struct program *program, struct sample *sample,
+                                      struct bytes record, struct weir_error *error)
+{
+    AUTO(buf_release) struct buf key = {0};
+    AUTO(buf_release) struct buf value = {0};
+    const struct serde_stated *stated = NULL;
+    struct error why;
+    if (sample->metadata.count > 0 &&
+        registry_decode(sample->registry, sample->values.key, program_left_ms(program), &key, NULL,
+                        &why) == STATUS_OK) {
+        sample->values.key = buf_bytes(&key);
+    }
+    enum status status =
+        registry_decode(sample->registry, record, program_left_ms(program), &value, &stated, &why);
+    if (status == STATUS_INVALID) {
+        sample->undecoded = why;
+        sample->unreadable++;
+        sample->records++;
+    } else if (status == STATUS_OK || status == STATUS_NOT_FOUND) {
+        sample->failed |= stated != NULL && stated->fields.size > 0 &&
+                          stated->is_envelope == (sample->format == INPUT_DEBEZIUM) &&
+                          !debezium_collect_schema(&sample->schemas, stated->fields);
+        sample_record(sample, status == STATUS_OK ? buf_bytes(&value) : record);
+    } else {
+        (void)snprintf(error->text, sizeof(error->text), "%s", why.text);
+        return error->status = WEIR_UNAVAILABLE;
+    }
+    return WEIR_OK;
+}
+
 static bool sample_has_room(const struct sample *sample, uint64_t records, uint64_t bytes)
 {
     return sample->records < records && (sample->bytes_max == 0 || sample->bytes < bytes);
@@ -262,7 +297,7 @@ static enum weir_status sample_shard(const struct program *program, uint32_t sha
             const struct weir_record_details *details = weir_records_details(records, i);
             sample->values.details = details != NULL ? *details : (struct weir_record_details){0};
             sample->values.key = details_key(&sample->values.details);
-            sample_record(sample, bytes_of(record->data, record->data_size));
+            status = sample_framed(program, sample, bytes_of(record->data, record->data_size), error);
         }
         weir_records_free(records);
     }
@@ -281,6 +316,10 @@ static enum weir_status sample_stream(const struct program *program, struct samp
 {
     struct weir_stream *stream = NULL;
     uint64_t shards = 0;
+    if (sample->registry_name != NULL && sample->registry_name[0] != '\0') {
+        sample->registry = registry_open(program->client, sample->registry_name);
+        sample->failed |= sample->registry == NULL;
+    }
     enum weir_status status = weir_stream_describe(program->client, sample->stream, false,
                                                    program->timeout_ms, &stream, error);
     for (uint32_t i = 0; status == WEIR_OK && i < stream->shard_count; i++) {
@@ -295,6 +334,7 @@ static enum weir_status sample_stream(const struct program *program, struct samp
         }
     }
     weir_stream_free(stream);
+    registry_close(sample->registry);
     return status;
 }
 
@@ -311,12 +351,17 @@ void delivery_hint_at_input_format(const struct program *program, const struct s
 {
     struct sample sample = {.stream = spec->source,
                             .from = {.confirm_tip = true, .deaggregate = true, .uncounted = true},
+                            .registry_name = spec->registry,
                             .wanted = 1,
                             .infer = infer_new()};
     if (sample.infer != NULL &&
         sample_stream(program, &sample, &(struct weir_error){0}) == WEIR_OK) {
         hint_at_debezium(&sample);
     }
+    if (sample.undecoded.status != STATUS_OK) {
+        (void)fprintf(stderr, "weirctl: a record cannot be read: %s\n", sample.undecoded.text);
+    }
+    buf_release(&sample.schemas);
     infer_free(sample.infer);
 }
 
@@ -355,6 +400,10 @@ static enum status infer_from_stream(const struct program *program, struct sampl
     if (sample->failed) {
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
+    if (text->size == 0 && sample->undecoded.status != STATUS_OK) {
+        return error_set(error, STATUS_INVALID, "stream %s: a record cannot be read: %s",
+                         sample->stream, sample->undecoded.text);
+    }
     if (text->size == 0) {
         return error_set(
             error, STATUS_INVALID, "stream %s: %s", sample->stream,
@@ -377,8 +426,7 @@ static enum status infer_from_stream(const struct program *program, struct sampl
     return STATUS_OK;
 }
 
-/* Whether a field that the list leaves out is sure to be stored once it has a value. That is not so in
- * Redshift, or in a user's own PostgreSQL table with unique keys. */
+/* Whether a field that the list leaves out is sure to be stored once it has a value. */
 static bool adds_unlisted_columns(const struct program *program, const struct spec *spec)
 {
     const struct weir_define_options get = {
@@ -390,8 +438,9 @@ static bool adds_unlisted_columns(const struct program *program, const struct sp
         target_parse(bytes_of(list->definitions->body, list->definitions->body_size), &target,
                      &(struct error){0}) == STATUS_OK;
     weir_definitions_free(list);
-    return is_known && (target.type == TARGET_ICEBERG || target_has_objects(target.type) ||
-                        (target_types[target.type]->manages_table && spec->unique_keys[0] == '\0'));
+    return is_known && (target_traits(&target)->adds_columns == TARGET_ADDS_COLUMNS ||
+                        (target_traits(&target)->adds_columns == TARGET_ADDS_COLUMNS_WITHOUT_KEYS &&
+                         spec->unique_keys[0] == '\0'));
 }
 
 enum status delivery_infer_columns(const struct program *program, struct spec *spec,
@@ -399,6 +448,7 @@ enum status delivery_infer_columns(const struct program *program, struct spec *s
 {
     AUTO(buf_release) struct buf text = {0};
     struct sample sample = {.stream = spec->source,
+                            .registry_name = spec->registry,
                             .format = spec->input,
                             .delimiter = (uint8_t)spec->input_delimiter[0],
                             .has_keys = spec->unique_keys[0] != '\0',
@@ -476,6 +526,7 @@ static int print_columns(struct program *program, struct sample *sample)
 int run_delivery_schema_infer(struct program *program, const char *const *words)
 {
     struct sample sample = {.stream = program->stream,
+ .registry_name = args_given(&program->args, "--registry", 0),
                             .from = {.confirm_tip = true, .deaggregate = true},
                             .wanted = SAMPLE_RECORDS};
     struct error why;

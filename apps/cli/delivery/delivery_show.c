@@ -264,6 +264,9 @@ static void print_objects(const struct weir_definition *row, const struct view *
         (void)printf("  table       %s%s%s\n", spec->table,
                      spec->unique_keys[0] != '\0' ? ", by the keys " : "", spec->unique_keys);
     }
+    if (spec->registry[0] != '\0') {
+        (void)printf("  registry    %s\n", spec->registry);
+    }
     if (spec->metadata[0] != '\0') {
         (void)printf("  metadata    %s\n", spec->metadata);
     }

@@ -71,6 +71,7 @@ void plan_drop(struct plan *plan)
 {
     if (plan != NULL && atomic_fetch_sub(&plan->references, 1) == 1) {
         zone_free(plan->zone);
+        registry_close(plan->registry);
         patterns_release(&plan->patterns);
         filter_free(plan->filter);
         columns_release(&plan->columns);
@@ -93,7 +94,7 @@ static enum status write_digest(struct plan *plan, struct error *error)
                                        : STATUS_OK;
 }
 
-static struct plan *plan_make(const struct weir_definition *from, struct error *error)
+static struct plan *plan_make(struct worker *worker, const struct weir_definition *from, struct error *error)
 {
     struct plan *plan = calloc(1, sizeof(*plan));
     if (plan == NULL) {
@@ -113,6 +114,10 @@ static struct plan *plan_make(const struct weir_definition *from, struct error *
     if (status == STATUS_OK) {
         status = filter_compile(bytes_of_string(plan->spec.filter), FILTER_ON_BODY, &plan->filter,
                                 error);
+    }
+    if (status == STATUS_OK && plan->spec.registry[0] != '\0' &&
+        (plan->registry = registry_open(worker->client, plan->spec.registry)) == NULL) {
+        status = error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
     if (status == STATUS_OK && plan->spec.has_expressions) { /* else its records were all errors */
         struct evaluator *trial = NULL;
@@ -138,7 +143,7 @@ struct plan *plan_fetch(struct worker *worker, const char *name, uint32_t versio
         (void)error_set(error, (enum status)why.status, "%s", why.text);
         return NULL;
     }
-    struct plan *plan = list->count == 1 ? plan_make(&list->definitions[0], error) : NULL;
+    struct plan *plan = list->count == 1 ? plan_make(worker, &list->definitions[0], error) : NULL;
     if (plan != NULL) {
         *out_run = list->definitions[0].run;
     }

@@ -18,6 +18,7 @@
 
 #include "apps/analytics/snapshots/snapshots.h"
 #include "apps/delivery/catalog/commit.h"
+#include "apps/delivery/context/decode.h"
 #include "apps/delivery/evaluate/evaluate.h"
 #include "apps/delivery/record/bundle.h"
 #include "apps/delivery/sink/sink.h"
@@ -86,6 +87,7 @@ struct plan {
     uint8_t digest[SHA256_BYTES]; /* of all in `spec` but where windows begin and end */
     struct zone *zone;
     struct columns columns;   /* when the definition has any */
+    struct registry *registry; /* NULL: the definition names none */
     struct filter *filter;    /* NULL: none */
     struct patterns patterns; /* these three: of a mapping */
     bool scales;              /* its concurrency follows the queue's backlog */
@@ -249,6 +251,8 @@ struct lane {
     uint64_t waiting_ms;   /* steady: since when the present window is tried again; 0: it is not */
     uint64_t behind_records, behind_bytes, behind_ms, oldest_ms;
     char trouble[TROUBLE_BYTES]; /* why the present window is tried again; "" */
+    char schema_trouble[TROUBLE_BYTES]; /* why the next record waits for its schema; "" */
+    uint64_t schema_waiting_ms;         /* steady: since when; 0: it does not */
 };
 
 /* notify.c */

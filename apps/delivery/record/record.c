@@ -15,6 +15,7 @@
 #include "lib/gzip/gzip.h"
 #include "lib/record/columns.h"
 #include "lib/record/scan.h"
+#include "lib/serde/serde.h"
 
 /* A record on its way, and what is known of it. */
 struct arrival {
@@ -403,6 +404,19 @@ struct source_record source_record_of(const struct weir_read_record *record,
                                   .details = details};
 }
 
+/* A function may change the types. An event's schema states its row, which only INPUT_DEBEZIUM takes out. */
+static enum status add_decoded(const struct arrival *a, const struct record_decoded *decoded)
+{
+    const struct serde_stated *stated = decoded->stated;
+    bool states_rows = stated != NULL && stated->fields.size > 0 && a->spec->function[0] == '\0' &&
+                       stated->is_envelope == (a->spec->input == INPUT_DEBEZIUM);
+    if (states_rows && !debezium_collect_schema(&a->bundle->schemas, stated->fields)) {
+        return STATUS_NO_MEMORY;
+    }
+    return tombstone_applies(a->spec, decoded->value) ? add_tombstone(a, decoded->value)
+                                                      : split(a, decoded->value);
+}
+
 enum status record_add(const struct spec *spec, const struct columns *columns,
                        const struct source_record *record, const struct item *place,
                        struct bundle *bundle)
@@ -415,7 +429,9 @@ enum status record_add(const struct spec *spec, const struct columns *columns,
                               .partition_key = record->partition_key,
                               .key = record->key,
                               .bundle = bundle};
-    enum status status = spec_uses_details(spec) && record->details != NULL
+    /* A tombstone that is decoded later, after a correction or in a redrive, needs its key. */
+    bool keeps_details = spec_uses_details(spec) || record->decoded.failure != NULL;
+    enum status status = keeps_details && record->details != NULL
                              ? origin_keep(record->details, record->key.text, bundle, item)
                              : STATUS_OK;
     if (status == STATUS_OK && spec->backup_all) {
@@ -424,6 +440,12 @@ enum status record_add(const struct spec *spec, const struct columns *columns,
             spec->unpack == SPEC_UNPACK_NOTHING ? delimiter_behind(spec, data) : bytes_of("", 0);
         struct group *source = bundle_group(bundle, GROUP_SOURCE, NULL, 0, item->arrival_ms);
         status = source == NULL ? STATUS_NO_MEMORY : bundle_add(bundle, source, data, behind, item);
+    }
+    if (status == STATUS_OK && record->decoded.failure != NULL) {
+        return fail(&a, data, DECODING_ERROR, record->decoded.failure);
+    }
+    if (status == STATUS_OK && record->decoded.value.size > 0) {
+        return add_decoded(&a, &record->decoded);
     }
     if (status == STATUS_OK && tombstone_applies(spec, data)) {
         return add_tombstone(&a, data);

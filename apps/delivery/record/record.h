@@ -9,6 +9,7 @@
 #include "lib/record/key.h"
 
 struct columns;
+struct serde_stated;
 
 /* Partition keys that a function has given to a record, or expressions have made of it. */
 struct record_keys {
@@ -23,6 +24,12 @@ struct source_record {
     struct record_key key;      /* for tombstones and metadata columns */
     /* NULL: the broker is of release 1.2, or the item has an origin (origin.h) already. */
     const struct weir_record_details *details;
+    /* Zeroed, unless context/decode.h has found a registry's header. */
+    struct record_decoded {
+        struct bytes value;                /* JSON that stands for `data`; or empty */
+        const struct serde_stated *stated; /* of that value; may be NULL */
+        const char *failure;               /* why the record is rejected; or NULL */
+    } decoded;
 };
 
 /* `details` may be NULL. */

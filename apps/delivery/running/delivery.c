@@ -249,6 +249,8 @@ static void add_lane(struct lane *lane, struct report *sum)
     sum->behind_ms = lane->behind_ms > sum->behind_ms ? lane->behind_ms : sum->behind_ms;
     if (lane->trouble[0] != '\0') {
         memcpy(sum->trouble, lane->trouble, sizeof(sum->trouble));
+    } else if (lane->schema_trouble[0] != '\0') {
+        memcpy(sum->trouble, lane->schema_trouble, sizeof(sum->trouble));
     }
     (void)pthread_mutex_unlock(&lane->lock);
 }
@@ -260,7 +262,8 @@ uint64_t delivery_waiting_ms(struct delivery *delivery, uint64_t now_ms)
     LIST_FOR_EACH (node, &delivery->lanes) {
         struct lane *lane = CONTAINER_OF(node, struct lane, node);
         (void)pthread_mutex_lock(&lane->lock);
-        since = lane->waiting_ms != 0 && lane->waiting_ms < since ? lane->waiting_ms : since;
+        uint64_t own = lane->waiting_ms != 0 ? lane->waiting_ms : lane->schema_waiting_ms;
+        since = own != 0 && own < since ? own : since;
         (void)pthread_mutex_unlock(&lane->lock);
     }
     (void)pthread_mutex_unlock(&delivery->lock);

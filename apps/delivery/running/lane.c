@@ -1,5 +1,6 @@
 /* One shard: callbacks fill the open window, and a thread prepares, writes and commits what was
  * cut. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <weir/metadata.h>
 
@@ -20,6 +21,7 @@ enum {
     COMMIT_CHECKS = 20, /* one every LOOK_MS; then an idle database may sleep */
     IDLE_CHECK_MS = 3600 * 1000,
     MEMORY_WAIT_MS = 20,
+    SCHEMA_LOOK_MS = 20,
     PREFIX_STEP_MS = 60000, /* finer times in a prefix would keep a backlog from shrinking */
     MEMORY_SHARES = 4,      /* one window has at most so much of it */
     GENERATION_SHIFT = 48,
@@ -345,7 +347,7 @@ static bool needs_other_prefix(struct lane *lane, uint64_t arrival_ms)
 static bool is_full_when_unpacked(const struct lane *lane)
 {
     return lane->open.origins.size >= max_u64(lane->window.limits.bytes, SPEC_SIZE_DEFAULT) ||
-           (lane->open_plan->spec.unpack != SPEC_UNPACK_NOTHING &&
+           ((lane->open_plan->spec.unpack != SPEC_UNPACK_NOTHING || lane->open_plan->registry != NULL) &&
             lane->open.data_bytes >= lane->window.limits.bytes);
 }
 
@@ -368,8 +370,7 @@ static bool is_tombstone_without_key(const struct lane *lane, const struct weir_
 
 /* Called with the lock, which window_step() was called with, too: the window's version is the plan's.
  */
-static void add_record(struct lane *lane, const struct weir_read_record *record,
-                       const struct weir_record_details *details)
+static void add_record(struct lane *lane, const struct weir_read_record *record, struct source_record source)
 {
     uint64_t before = lane->open.bytes;
     if (lane->open_plan == NULL) {
@@ -389,10 +390,9 @@ static void add_record(struct lane *lane, const struct weir_read_record *record,
                               .arrival_ms = record->position.arrival_ms,
                               .sub_sequence = record->sub_sequence};
     const struct plan *plan = lane->open_plan;
-    struct source_record source = source_record_of(record, details);
-    source.key.is_substitute = details == NULL && is_tombstone_without_key(lane, record);
+    source.key.is_substitute = source.details == NULL && is_tombstone_without_key(lane, record);
     enum status status =
-        details == NULL && spec_uses_details(&plan->spec)
+        source.details == NULL && spec_uses_details(&plan->spec)
             ? record_fail(source.data, &item, "Delivery.DetailsUnavailable",
                           "A broker of release 1.2 has sent the record without its details. Finish "
                           "the upgrade, and rewind the delivery",
@@ -416,9 +416,48 @@ static uint64_t latest_ms_of(const struct spec *spec, uint64_t arrival_ms)
     return clock_steady_ms() + until_ms - min_u64(until_ms, clock_unix_ms());
 }
 
-/* False: the shard is somebody else's. */
+/* Called with the lock. */
+static void note_schema_trouble(struct lane *lane, const char *trouble)
+{
+    if (strncmp(lane->schema_trouble, trouble, sizeof(lane->schema_trouble) - 1) == 0) {
+        return;
+    }
+    if (trouble[0] != '\0') {
+        trace(TRACE_WARNING, "delivery", "%s, %s: %s", lane->delivery->name,
+              weir_lease_shard(lane->lease), trouble);
+    }
+    if (trouble[0] == '\0' || lane->schema_waiting_ms == 0) {
+        lane->schema_waiting_ms = trouble[0] == '\0' ? 0 : clock_steady_ms();
+    }
+    (void)snprintf(lane->schema_trouble, sizeof(lane->schema_trouble), "%s", trouble);
+}
+
+/* Decodes the record for the plan that the window has now. Called with the lock, which is free while it
+ * waits for a schema. False: the shard is leaving, so that no further record follows. */
+static bool wait_until_decoded(struct lane *lane, struct source_record *source,
+                               struct decoding *room)
+{
+    for (bool is_first = true; !atomic_load(&lane->stop); is_first = false) {
+        const struct plan *plan = lane->open_plan != NULL ? lane->open_plan : lane->newest;
+        struct error why;
+        enum status status = record_decode(&plan->spec, plan->registry, 0, source, room, &why);
+        if (status != STATUS_BUSY) {
+            note_schema_trouble(lane, status == STATUS_OK ? "" : why.text);
+        }
+        if (status == STATUS_OK || weir_lease_get_state(lane->lease) == WEIR_LEASE_LEAVING) {
+            return status == STATUS_OK;
+        }
+        if (is_first) {
+            (void)pthread_cond_broadcast(&lane->news); /* what it has gathered may be due */
+        }
+        (void)clock_wait(&lane->news, &lane->lock, clock_after_ms(SCHEMA_LOOK_MS));
+    }
+    return false;
+}
+
+/* False: the shard is somebody else's, or soon will be. */
 static bool take_record(struct lane *lane, const struct weir_read_record *record,
-                        const struct weir_record_details *details)
+                        const struct weir_record_details *details, struct decoding *room)
 {
     struct window_input input = {.type = WINDOW_RECORD,
                                  .at = {record->position.offset + (record->aggregated ? 0 : 1),
@@ -431,26 +470,27 @@ static bool take_record(struct lane *lane, const struct weir_read_record *record
         (void)window_step(&lane->window, clock_steady_ms(),
                           &(struct window_input){.type = WINDOW_CUT});
     }
-    while (!atomic_load(&lane->stop) &&
-           window_step(&lane->window, clock_steady_ms(), &input).refused) {
+    for (;;) {
+        struct source_record source = source_record_of(record, details);
+        if (!wait_until_decoded(lane, &source, room)) {
+            return false;
+        }
+        if (!window_step(&lane->window, clock_steady_ms(), &input).refused) {
+            add_record(lane, record, source);
+            return true;
+        }
         (void)pthread_cond_broadcast(&lane->news);
         (void)clock_wait(&lane->news, &lane->lock, clock_after_ms(LOOK_MS));
     }
-    bool is_ours = !atomic_load(&lane->stop);
-    if (is_ours) {
-        add_record(lane, record, details);
-    }
-    return is_ours;
 }
 
 void lane_take(struct lane *lane, const struct weir_delivery *records)
 {
     struct delivery *delivery = lane->delivery;
+    AUTO(decoding_release) struct decoding room = {0};
     uint64_t count = 0, bytes = 0;
     (void)pthread_mutex_lock(&lane->lock);
-    for (; count < records->count &&
-           take_record(lane, &records->records[count], weir_lease_details(lane->lease, count));
-         count++) {
+    for (; count < records->count && take_record(lane, &records->records[count], weir_lease_details(lane->lease, count), &room); count++) {
         bytes += records->records[count].data_size;
     }
     atomic_fetch_add(&delivery->worker->records, count);

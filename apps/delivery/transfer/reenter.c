@@ -30,7 +30,7 @@ static bool begins_with(const char *text, const char *beginning)
 /* Of a record that has failed with this code; "": of one that is sorted into its object. */
 static enum stage stage_of(const struct spec *old, const char *code)
 {
-    if (begins_with(code, "Decompression.") || begins_with(code, "CloudWatchLogProcessing.")) {
+    if (begins_with(code, "Decompression.") || begins_with(code, "CloudWatchLogProcessing.") || strcmp(code, DECODING_ERROR) == 0) {
         return STAGE_RAW;
     }
     bool is_read = strcmp(code, INPUT_FORMAT_ERROR) != 0;
@@ -55,6 +55,45 @@ static enum status enter_routed(const struct entering *e, struct bytes record,
     enum status status = record_add_passed(e->spec, record, item, &none, e->transfer->bundle);
     e->spec->key_count = e->transfer->plan->spec.key_count;
     return status;
+}
+
+/* CANCELLED: the transfer has stopped while it waited for a schema, and has its trouble. */
+static enum status decode_until_done(const struct entering *e, struct source_record *source,
+                                     struct decoding *room)
+{
+    enum { SCHEMA_WAIT_MS = 2000 };
+    struct transfer *t = e->transfer;
+    const struct sending s = {.transfer = t, .sink = t->sink, .plan = t->plan};
+    struct retry retry = {0};
+    struct error why;
+    while (record_decode(e->spec, t->plan->registry, SCHEMA_WAIT_MS, source, room, &why) != STATUS_OK) {
+        if (!transfer_retry(&s, &retry, why.text)) {
+            return STATUS_CANCELLED;
+        }
+    }
+    transfer_retry_done(&s, &retry);
+    return STATUS_OK;
+}
+
+/* A key that is decoded only now needs a new origin. The bundle's origins may move meanwhile. */
+static enum status enter_with_key(const struct entering *e, enum stage stage,
+                                  struct source_record source, const struct item *item)
+{
+    AUTO(decoding_release) struct decoding room = {0};
+    AUTO(buf_release) struct buf copy = {0};
+    struct bundle *bundle = e->transfer->bundle;
+    struct bytes kept = origin_of(buf_bytes(&bundle->origins), item);
+    struct metadata_values origin;
+    if (kept.size > 0 && buf_append(&copy, kept.data, kept.size) != STATUS_OK) {
+        return STATUS_NO_MEMORY;
+    }
+    bool has_origin = origin_read(buf_bytes(&copy), &origin);
+    source.key.text = has_origin ? origin.key : source.partition_key;
+    enum status status = stage == STAGE_RAW ? decode_until_done(e, &source, &room) : STATUS_OK;
+    source.details = has_origin && room.key.size > 0 ? &origin.details : NULL;
+    return status == STATUS_OK
+               ? record_add(e->spec, &e->transfer->plan->columns, &source, item, bundle)
+               : status;
 }
 
 static enum status enter(const struct entering *e, enum stage stage, struct bytes record,
@@ -82,13 +121,8 @@ static enum status enter(const struct entering *e, enum stage stage, struct byte
         e->spec->unpack = wanted;
         record = buf_bytes(&packed);
     }
-    struct bundle *bundle = e->transfer->bundle;
-    struct metadata_values origin;
-    bool has_origin = origin_read(origin_of(buf_bytes(&bundle->origins), item), &origin);
-    const struct source_record source = {.data = record,
-                                         .partition_key = partition_key,
-                                         .key.text = has_origin ? origin.key : partition_key};
-    return record_add(e->spec, &e->transfer->plan->columns, &source, item, bundle);
+    const struct source_record source = {.data = record, .partition_key = partition_key};
+    return enter_with_key(e, stage, source, item);
 }
 
 static enum status keep_error(struct bundle *bundle, struct bytes line, const struct item *item)
@@ -173,8 +207,10 @@ static bool enter_all(struct entering *e)
     for (size_t i = 0; i < e->from->count && status == STATUS_OK; i++) {
         status = enter_group(e, i);
     }
-    if (status != STATUS_OK) {
+    if (status != STATUS_OK && status != STATUS_CANCELLED) {
         (void)snprintf(t->trouble, sizeof(t->trouble), "%s", status_text(status));
+    }
+    if (status != STATUS_OK) {
         return false;
     }
     bool is_done = transfer_pass(t, e->spec, &first);

@@ -120,6 +120,18 @@ static void note_put(struct transfer *t, enum status status, enum objects_failur
 }
 
 /* `is_own`: it has records of the part that is sent, and not just the errors of some. */
+/* Nobody can read these lines of errors yet, so the trouble has the first reason. */
+static void add_first_reason(struct bytes lines, struct error *error)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    const uint8_t *end = lines.size > 0 ? memchr(lines.data, '\n', lines.size) : NULL;
+    struct failure failure;
+    if (end != NULL &&
+        failure_read(bytes_of(lines.data, (size_t)(end - lines.data)), &arena, &failure)) {
+        (void)error_set(error, error->status, NO_BACKUP_TEXT ": %s", failure.text);
+    }
+}
+
 static enum sent put_until_done(const struct sending *s, enum place_role role,
                                 const struct group *group, const struct made_object *made,
                                 bool is_own)
@@ -176,6 +188,9 @@ static enum sent put_until_done(const struct sending *s, enum place_role role,
         }
         if (is_there && !fits) {
             (void)error_set(&error, status, "the backup is not a directory or an object store");
+        }
+        if (role == PLACE_BACKUP && s->plan->spec.backup[0] == '\0') {
+            add_first_reason(buf_bytes(&group->data), &error);
         }
         if (is_own) {
             bool is_named = role == PLACE_MAIN || s->plan->spec.backup[0] != '\0';

@@ -55,6 +55,7 @@ static const char *option_that_changes_records(const struct spec *spec)
         {spec->split != SPEC_SPLIT_NONE, "--split"},
         {spec->unpack != SPEC_UNPACK_NOTHING, "--unpack"},
         {spec->input != INPUT_RAW, "--input-format"},
+        {spec->registry[0] != '\0', "--registry"},
         {spec->key_count > 0, "--partition"},
         {spec->columns[0] != '\0', "--columns"},
         {spec->table[0] != '\0', "--table"},

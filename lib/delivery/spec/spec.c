@@ -98,6 +98,7 @@ static const struct field fields[] = {
     TEXT(backup_kms_key),
     CHOICE("backup_compression", backup_format, format_words),
     FLAG(backup_all),
+    TEXT(registry),
     CHOICE("unpack", unpack, unpack_words),
     CHOICE("input_format", input, input_format_names),
     TEXT(input_delimiter),
@@ -256,6 +257,22 @@ static enum status check_details(const struct spec *spec, struct error *error)
     return metadata_parse(spec->metadata, &columns, error);
 }
 
+/* Whether a whole record can be one value behind a registry's header. */
+static bool takes_framed_records(const struct spec *spec)
+{
+    return !spec->invokes && spec->unpack == SPEC_UNPACK_NOTHING &&
+           spec->split != SPEC_SPLIT_DELIMITER && spec->input != INPUT_CSV &&
+           spec->input != INPUT_CSV_HEADER;
+}
+
+bool spec_decodes(const struct spec *spec)
+{
+    bool makes_rows = spec->columns[0] != '\0' || spec->table[0] != '\0' || spec->metadata[0] != '\0';
+    return spec->registry[0] != '\0' ||
+           (takes_framed_records(spec) &&
+            (spec->input != INPUT_RAW || (makes_rows && spec->function[0] == '\0')));
+}
+
 static enum status check_splitting(const struct spec *spec, struct error *error)
 {
     const char *wrong =
@@ -263,6 +280,8 @@ static enum status check_splitting(const struct spec *spec, struct error *error)
             ? "splitting records requires a delimiter"
         : spec->input != INPUT_RAW && spec->split != SPEC_SPLIT_NONE
             ? "an input format splits records by itself: give --split none"
+        : spec->registry[0] != '\0' && !takes_framed_records(spec)
+            ? "--registry cannot be combined with --invoke, --unpack, --split TEXT or CSV"
         : spec->input == INPUT_CSV && spec->columns[0] == '\0'
             ? "CSV without a header needs --columns, in the order of its fields"
         : spec->input_delimiter[0] != '\0' && spec->input != INPUT_CSV &&

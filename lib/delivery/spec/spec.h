@@ -170,6 +170,7 @@ struct spec {
     /* Which function is invoked or passed through, if its target stands for several; else "". */
     char function_name[SPEC_NAME_BYTES];
 
+    char registry[SPEC_NAME_BYTES]; /* a target: its schemas decode keys and values; "": none */
     enum spec_unpack unpack;
     enum input_format input; /* unpacked records become JSON objects, instead of being split */
     char metadata[SPEC_TEXT_BYTES]; /* columns from the records' details: metadata.h */
@@ -219,6 +220,9 @@ static inline bool spec_uses_details(const struct spec *spec)
 {
     return spec->details || spec->metadata[0] != '\0';
 }
+
+/* Whether it looks behind a registry's header. Without a registry, that is so if it needs JSON. */
+bool spec_decodes(const struct spec *spec);
 
 /* Whether its rows are the JSON objects of a stream as they were written, under their own names. */
 bool spec_keeps_objects(const struct spec *spec);

@@ -9,7 +9,7 @@
 #include "lib/record/change.h"
 #include "lib/record/evolve.h"
 
-enum { SAMPLE_BYTES = 64 * 1024 * 1024, SAMPLE_MS = 15000, TRIAL_SAMPLE_MS = 2000 };
+enum { SAMPLE_BYTES = 64 * 1024 * 1024, SAMPLE_MS = 15000, TRIAL_SAMPLE_MS = 2000, SAMPLE_SCHEMA_MS = 1000 };
 
 struct sample {
     struct worker *worker;
@@ -17,6 +17,7 @@ struct sample {
     const atomic_bool *stop;
     struct infer *infer;
     struct buf schemas; /* as in struct bundle */
+    struct decoding room;
     struct column_notices notices;
     struct weir_reader_options from;
     uint64_t until_ms; /* steady */
@@ -45,10 +46,15 @@ static uint64_t sample_record(struct sample *sample, const struct weir_read_reco
     AUTO(bundle_release) struct bundle bundle = {.schemas = sample->schemas};
     const struct plan *plan = sample->plan;
     const struct item item = {.arrival_ms = record->position.arrival_ms};
-    const struct source_record source = source_record_of(record, details);
+    struct source_record source = source_record_of(record, details);
     uint64_t bytes = 0;
-    sample->failed |= plan_wants_record(plan, record) &&
-                      record_add(&plan->spec, &plan->columns, &source, &item, &bundle) != STATUS_OK;
+    /* A record whose schema is not at hand gets its columns when it is delivered. */
+    bool is_decoded = record_decode(&plan->spec, plan->registry,
+                                    clock_steady_ms() < sample->until_ms ? SAMPLE_SCHEMA_MS : 0, &source,
+                                    &sample->room, &(struct error){0}) == STATUS_OK;
+    sample->failed |=
+        is_decoded && plan_wants_record(plan, record) &&
+        record_add(&plan->spec, &plan->columns, &source, &item, &bundle) != STATUS_OK;
     sample->schemas = bundle.schemas;
     bundle.schemas = (struct buf){0};
     for (size_t i = 0; i < bundle.count; i++) {
@@ -118,6 +124,7 @@ static enum status sample_stream(struct sample *sample, struct error *why)
 static void sample_release(struct sample *sample)
 {
     infer_free(sample->infer);
+    decoding_release(&sample->room);
     buf_release(&sample->schemas);
 }
 

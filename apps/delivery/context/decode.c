@@ -1,0 +1,68 @@
+#include "apps/delivery/context/decode.h"
+
+#include "apps/delivery/record/tombstone.h"
+#include "lib/delivery/spec/metadata.h"
+
+void decoding_release(struct decoding *room)
+{
+    buf_release(&room->value);
+    buf_release(&room->key);
+}
+
+static bool needs_key(const struct spec *spec, struct bytes value)
+{
+    struct metadata_columns columns = {.count = 0};
+    bool needs = tombstone_applies(spec, value);
+    status_ignore(metadata_parse(spec->metadata, &columns, NULL), "spec_check() has parsed it");
+    for (size_t i = 0; i < columns.count; i++) {
+        needs |= columns.column[i].source == METADATA_KEY ||
+                 columns.column[i].source == METADATA_KEY_FIELD;
+    }
+    return needs;
+}
+
+/* As registry_decode(), into an emptied buffer. */
+static enum status decode_part(struct registry *registry, struct bytes data, uint32_t wait_ms,
+                               struct buf *out, const struct serde_stated **out_stated,
+                               struct error *error)
+{
+    out->size = 0;
+    enum status status = registry_decode(registry, data, wait_ms, out, out_stated, error);
+    if (status == STATUS_OK && out->size > RECORD_UNPACKED_MAX) {
+        return error_set(error, STATUS_INVALID, "as JSON it is larger than 20 MiB");
+    }
+    return status == STATUS_NO_MEMORY ? STATUS_UNAVAILABLE : status;
+}
+
+enum status record_decode(const struct spec *spec, struct registry *registry, uint32_t wait_ms,
+                          struct source_record *record, struct decoding *room, struct error *error)
+{
+    struct framing framing;
+    struct record_decoded decoded = {0};
+    const char *part = "value";
+    bool has_framed_key = framing_read(record->key.text, &framing);
+    if ((!has_framed_key && !framing_read(record->data, &framing)) || !spec_decodes(spec)) {
+        return STATUS_OK;
+    }
+    enum status status =
+        decode_part(registry, record->data, wait_ms, &room->value, &decoded.stated, error);
+    if (status == STATUS_OK) {
+        decoded.value = buf_bytes(&room->value);
+    }
+    if ((status == STATUS_OK || status == STATUS_NOT_FOUND) && has_framed_key &&
+        needs_key(spec, status == STATUS_OK ? decoded.value : record->data)) {
+        part = "key";
+        status = decode_part(registry, record->key.text, wait_ms, &room->key, NULL, error);
+        record->key.text = status == STATUS_OK ? buf_bytes(&room->key) : record->key.text;
+    }
+    if (registry_must_wait(status)) {
+        return status;
+    }
+    if (status == STATUS_INVALID) {
+        (void)error_set(&room->failure, status, "The record's %s cannot be read: %s%s", part,
+                        error->text, registry == NULL ? " by --registry" : "");
+        decoded.failure = room->failure.text;
+    }
+    record->decoded = decoded;
+    return STATUS_OK;
+}
