@@ -311,6 +311,9 @@ static void entry_advance(struct registry *r, struct entry *entry, uint64_t now_
         (void)ask_controllers(r, (struct schema_id){0}, now_ms);
     } else if (!entry->is_final && !entry->is_asked && now_ms - entry->answered_ms >= pause_ms) {
         entry->is_asked = ask_controllers(r, entry->id, now_ms);
+        if (entry->verdict.status == STATUS_INVALID) { /* the ID may have been registered since */
+            entry_set(r, entry, STATUS_BUSY, "it is being fetched");
+        }
     }
 }
 

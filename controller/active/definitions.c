@@ -414,7 +414,8 @@ static uint32_t version_of_body(const Weir__Definition *row)
     }
     struct spec *spec =
         strcmp(row->kind, SPEC_KIND) == 0 ? arena_take(&arena, sizeof(*spec)) : NULL;
-    return spec != NULL && spec_parse(body, spec, &ignored) == STATUS_OK && (spec->into[0] != '\0' || spec->registry[0] != '\0' || spec_uses_details(spec))
+    return spec != NULL && spec_parse(body, spec, &ignored) == STATUS_OK &&
+                   (spec->into[0] != '\0' || spec->registry[0] != '\0' || spec_uses_details(spec))
                ? COMMAND_VERSION_8
                : 0;
 }

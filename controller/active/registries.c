@@ -115,7 +115,9 @@ static struct want *want_ask(struct wants *wants, const Weir__RegistryJob *job, 
     list_push(&wants->all, &want->node);
     uint64_t age_ms = now_ms - want->job_ms;
     if (want->job == WANT_DONE && want->state != ANSWER_STATE(FOUND) && age_ms >= WANT_RETRY_MS) {
-        want->state = age_ms >= WANT_OUTDATED_MS ? ANSWER_STATE(PENDING) : want->state;
+        /* The ID may have been registered since, and a reader might reject its records. */
+        bool is_void = age_ms >= WANT_OUTDATED_MS || want->state == ANSWER_STATE(UNKNOWN);
+        want->state = is_void ? ANSWER_STATE(PENDING) : want->state;
         want->job = WANT_QUEUED;
         want->job_ms = now_ms;
     }

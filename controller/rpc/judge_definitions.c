@@ -60,7 +60,8 @@ static bool allows_invoking(const struct asking *a, const char *target)
 static bool allows_targets(const struct asking *a)
 {
     return (a->spec->own_target || allows_using(a, a->spec->target)) &&
-           allows_using(a, a->spec->backup) && allows_using(a, a->spec->function) && allows_using(a, a->spec->registry) &&
+           allows_using(a, a->spec->backup) && allows_using(a, a->spec->function) &&
+           allows_using(a, a->spec->registry) &&
            allows_invoking(a, a->spec->invokes ? a->spec->target : a->spec->function);
 }
 

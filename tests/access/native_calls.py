@@ -171,6 +171,8 @@ def deliveries():
     yield change(f"{create} {staged}; weir_ShareTarget store",
                  "weirctl delivery create {new_delivery} --stream {stream} --target {redshift} --table t --backup {store} "
                  "--backup-bucket raw", lookups=DESCRIBE)
+    yield change(f"{create} {uses} TARGET=registry", "weirctl delivery create {new_delivery} --stream {stream} --target {target} --registry {registry}",
+                 lookups=DESCRIBE, is_released=False)
     for target in "postgres", "catalog":
         yield change(f"{create} SOURCE=stream TARGET={target}",
                      f"POST /deliveries name={{new_delivery}} stream={{stream}} target={{{target}}} table=db.t columns='id int' unique_keys=id",
@@ -315,6 +317,7 @@ def methods():
                                    ("kinesis_UpdateDeadLetterQueueRecordsVisibility stream_queue", CHANGE, 1),
                                    ("kinesis_RestoreDeadLetterQueueRecords stream_queue", RESTORE, 1)):
         yield frames("QUEUE_SETTLE", rules, {1: {1: f"{{{rules.split()[1]}}}"}, 2: action, 3: {1: "handle"}, 4: is_dead})
+    yield frames("REGISTRY_SCHEMA", "weir_UseRegistry registry", {1: "{registry}"}, changes=None, is_released=False)
     yield frames("LEASE_CHECKPOINT", "weir_ConsumeApplication app", {1: "{app}"})
     for method in "WATCH", "GET_METADATA", "BROKER_METADATA":
         yield frames(method, SEE, shows="{stream}", any_action=True)

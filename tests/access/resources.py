@@ -371,6 +371,7 @@ class Scene(contextlib.ExitStack):
     sharing_store = resource("TARGET", lambda self: self.create_target("--s3 http://{address} --share-with {address}"))
     sharing_role = resource("ROLE", lambda self: Resource(arn=arn("iam", f"role/{self.sharing_store}")))
     redshift = resource("TARGET", lambda self: self.create_target("--redshift postgresql://{address}/db --user u"))
+    registry = resource("TARGET", lambda self: self.create_target("--registry http://{address}"))
     postgres = resource("TARGET", lambda self: self.create_target("--postgres postgresql://{address}/db --user u"))
     catalog = resource("TARGET", lambda self: self.create_target("--iceberg http://{address} --store {target} --auth bearer"))
     catalog_role = resource("ROLE", lambda self: Resource(arn=arn("iam", f"role/{self.catalog}")))

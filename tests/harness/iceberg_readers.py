@@ -127,6 +127,11 @@ def appended(request):
     return [row for path in paths if os.path.exists(path) for row in rows_of_file(path)]
 
 
+def parquet_types(request):
+    from pyarrow.parquet import read_schema
+    return {field.name: str(field.type) for field in read_schema(request["path"])}
+
+
 def append(request):
     import pyarrow
     from pyiceberg.catalog.rest import RestCatalog
@@ -155,7 +160,7 @@ def add_file(request):
 
 def main():
     os.chdir("/")  # ClickHouse reads only below its working directory
-    actions = {action.__name__: action for action in (clickhouse, duckdb, duckdb_seconds, pyiceberg, appended, audit, append, add_file)}
+    actions = {action.__name__: action for action in (clickhouse, duckdb, duckdb_seconds, pyiceberg, appended, audit, parquet_types, append, add_file)}
     for request in map(json.loads, sys.stdin):
         try:
             response = {"result": actions[request["do"]](request)}

@@ -348,7 +348,8 @@ static int check_registry(struct program *program, const char *name)
     }
     int code = delivery_find_target(program, name, &target);
     return code == EXIT_CODE_OK && !target_traits(&target)->has_schemas
-               ? program_fail(program, WEIR_INVALID, "target %s was not created with --registry", name)
+               ? program_fail(program, WEIR_INVALID, "target %s was not created with --registry",
+                              name)
                : code;
 }
 

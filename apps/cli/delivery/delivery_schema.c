@@ -297,7 +297,8 @@ static enum weir_status sample_shard(const struct program *program, uint32_t sha
             const struct weir_record_details *details = weir_records_details(records, i);
             sample->values.details = details != NULL ? *details : (struct weir_record_details){0};
             sample->values.key = details_key(&sample->values.details);
-            status = sample_framed(program, sample, bytes_of(record->data, record->data_size), error);
+            status =
+                sample_framed(program, sample, bytes_of(record->data, record->data_size), error);
         }
         weir_records_free(records);
     }
@@ -526,7 +527,7 @@ static int print_columns(struct program *program, struct sample *sample)
 int run_delivery_schema_infer(struct program *program, const char *const *words)
 {
     struct sample sample = {.stream = program->stream,
- .registry_name = args_given(&program->args, "--registry", 0),
+                            .registry_name = args_given(&program->args, "--registry", 0),
                             .from = {.confirm_tip = true, .deaggregate = true},
                             .wanted = SAMPLE_RECORDS};
     struct error why;

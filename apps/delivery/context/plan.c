@@ -94,7 +94,8 @@ static enum status write_digest(struct plan *plan, struct error *error)
                                        : STATUS_OK;
 }
 
-static struct plan *plan_make(struct worker *worker, const struct weir_definition *from, struct error *error)
+static struct plan *plan_make(struct worker *worker, const struct weir_definition *from,
+                              struct error *error)
 {
     struct plan *plan = calloc(1, sizeof(*plan));
     if (plan == NULL) {

@@ -86,11 +86,11 @@ struct plan {
     struct spec spec;
     uint8_t digest[SHA256_BYTES]; /* of all in `spec` but where windows begin and end */
     struct zone *zone;
-    struct columns columns;   /* when the definition has any */
+    struct columns columns;    /* when the definition has any */
     struct registry *registry; /* NULL: the definition names none */
-    struct filter *filter;    /* NULL: none */
-    struct patterns patterns; /* these three: of a mapping */
-    bool scales;              /* its concurrency follows the queue's backlog */
+    struct filter *filter;     /* NULL: none */
+    struct patterns patterns;  /* these three: of a mapping */
+    bool scales;               /* its concurrency follows the queue's backlog */
     char failure_topic_arn[SPEC_NAME_BYTES * 3];
 };
 struct plan *plan_keep(struct plan *plan);
@@ -250,7 +250,7 @@ struct lane {
     atomic_ullong updates; /* of `newest` */
     uint64_t waiting_ms;   /* steady: since when the present window is tried again; 0: it is not */
     uint64_t behind_records, behind_bytes, behind_ms, oldest_ms;
-    char trouble[TROUBLE_BYTES]; /* why the present window is tried again; "" */
+    char trouble[TROUBLE_BYTES];        /* why the present window is tried again; "" */
     char schema_trouble[TROUBLE_BYTES]; /* why the next record waits for its schema; "" */
     uint64_t schema_waiting_ms;         /* steady: since when; 0: it does not */
 };

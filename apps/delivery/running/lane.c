@@ -347,7 +347,8 @@ static bool needs_other_prefix(struct lane *lane, uint64_t arrival_ms)
 static bool is_full_when_unpacked(const struct lane *lane)
 {
     return lane->open.origins.size >= max_u64(lane->window.limits.bytes, SPEC_SIZE_DEFAULT) ||
-           ((lane->open_plan->spec.unpack != SPEC_UNPACK_NOTHING || lane->open_plan->registry != NULL) &&
+           ((lane->open_plan->spec.unpack != SPEC_UNPACK_NOTHING ||
+             lane->open_plan->registry != NULL) &&
             lane->open.data_bytes >= lane->window.limits.bytes);
 }
 
@@ -370,7 +371,8 @@ static bool is_tombstone_without_key(const struct lane *lane, const struct weir_
 
 /* Called with the lock, which window_step() was called with, too: the window's version is the plan's.
  */
-static void add_record(struct lane *lane, const struct weir_read_record *record, struct source_record source)
+static void add_record(struct lane *lane, const struct weir_read_record *record,
+                       struct source_record source)
 {
     uint64_t before = lane->open.bytes;
     if (lane->open_plan == NULL) {
@@ -490,7 +492,9 @@ void lane_take(struct lane *lane, const struct weir_delivery *records)
     AUTO(decoding_release) struct decoding room = {0};
     uint64_t count = 0, bytes = 0;
     (void)pthread_mutex_lock(&lane->lock);
-    for (; count < records->count && take_record(lane, &records->records[count], weir_lease_details(lane->lease, count), &room); count++) {
+    for (; count < records->count && take_record(lane, &records->records[count],
+                                                 weir_lease_details(lane->lease, count), &room);
+         count++) {
         bytes += records->records[count].data_size;
     }
     atomic_fetch_add(&delivery->worker->records, count);

@@ -30,7 +30,8 @@ static bool begins_with(const char *text, const char *beginning)
 /* Of a record that has failed with this code; "": of one that is sorted into its object. */
 static enum stage stage_of(const struct spec *old, const char *code)
 {
-    if (begins_with(code, "Decompression.") || begins_with(code, "CloudWatchLogProcessing.") || strcmp(code, DECODING_ERROR) == 0) {
+    if (begins_with(code, "Decompression.") || begins_with(code, "CloudWatchLogProcessing.") ||
+        strcmp(code, DECODING_ERROR) == 0) {
         return STAGE_RAW;
     }
     bool is_read = strcmp(code, INPUT_FORMAT_ERROR) != 0;
@@ -66,7 +67,8 @@ static enum status decode_until_done(const struct entering *e, struct source_rec
     const struct sending s = {.transfer = t, .sink = t->sink, .plan = t->plan};
     struct retry retry = {0};
     struct error why;
-    while (record_decode(e->spec, t->plan->registry, SCHEMA_WAIT_MS, source, room, &why) != STATUS_OK) {
+    while (record_decode(e->spec, t->plan->registry, SCHEMA_WAIT_MS, source, room, &why) !=
+           STATUS_OK) {
         if (!transfer_retry(&s, &retry, why.text)) {
             return STATUS_CANCELLED;
         }

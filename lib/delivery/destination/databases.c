@@ -102,7 +102,8 @@ static enum status check_postgres_keys(const struct spec *spec, struct error *er
 /* With unique keys, a user's own table gets no new columns. */
 const struct target_traits postgres_traits = {.is_database = true,
                                               .needs_table = true,
-                                              .manages_table = true, .adds_columns = TARGET_ADDS_COLUMNS_WITHOUT_KEYS,
+                                              .manages_table = true,
+                                              .adds_columns = TARGET_ADDS_COLUMNS_WITHOUT_KEYS,
                                               .check = check_database,
                                               .check_usable = check_parameters,
                                               .check_spec = check_postgres_keys};

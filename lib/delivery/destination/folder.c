@@ -12,6 +12,7 @@ static enum status check_folder_spec(const struct spec *spec, struct error *erro
 }
 
 const struct target_traits folder_traits = {.has_objects = true,
-                                            .is_local = true, .adds_columns = TARGET_ADDS_COLUMNS,
+                                            .is_local = true,
+                                            .adds_columns = TARGET_ADDS_COLUMNS,
                                             .check = target_check_directory,
                                             .check_spec = check_folder_spec};

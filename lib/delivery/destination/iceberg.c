@@ -102,6 +102,7 @@ static enum status check_iceberg(const struct spec *spec, struct error *error)
 
 const struct target_traits iceberg_traits = {.is_catalog = true,
                                              .needs_table = true,
-                                             .manages_table = true, .adds_columns = TARGET_ADDS_COLUMNS,
+                                             .manages_table = true,
+                                             .adds_columns = TARGET_ADDS_COLUMNS,
                                              .check = check_catalog,
                                              .check_spec = check_iceberg};

@@ -14,5 +14,6 @@ static enum status check_store(const struct target *target, struct error *error)
 }
 
 const struct target_traits s3_traits = {.has_objects = true,
-                                        .has_buckets = true, .adds_columns = TARGET_ADDS_COLUMNS,
+                                        .has_buckets = true,
+                                        .adds_columns = TARGET_ADDS_COLUMNS,
                                         .check = check_store};

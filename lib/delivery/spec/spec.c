@@ -267,7 +267,8 @@ static bool takes_framed_records(const struct spec *spec)
 
 bool spec_decodes(const struct spec *spec)
 {
-    bool makes_rows = spec->columns[0] != '\0' || spec->table[0] != '\0' || spec->metadata[0] != '\0';
+    bool makes_rows =
+        spec->columns[0] != '\0' || spec->table[0] != '\0' || spec->metadata[0] != '\0';
     return spec->registry[0] != '\0' ||
            (takes_framed_records(spec) &&
             (spec->input != INPUT_RAW || (makes_rows && spec->function[0] == '\0')));

@@ -98,7 +98,11 @@ struct target_traits {
     bool stages_in_backup; /* it loads files from the backup's store, and gets that store's keys */
     bool takes_api_keys; /* requests carry SigV4 if it has a region, or a secret alone as ApiKey */
     /* Whether inferred columns are sure to get a further one when a new field has its first value. */
-    enum { TARGET_ADDS_NO_COLUMNS, TARGET_ADDS_COLUMNS_WITHOUT_KEYS, TARGET_ADDS_COLUMNS } adds_columns;
+    enum {
+        TARGET_ADDS_NO_COLUMNS,
+        TARGET_ADDS_COLUMNS_WITHOUT_KEYS,
+        TARGET_ADDS_COLUMNS
+    } adds_columns;
     uint32_t command_version; /* its definitions wait until the cluster has reached that; or 0 */
 
     /* All return INVALID with a sentence, and only the first one must be set. */

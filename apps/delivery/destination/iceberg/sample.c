@@ -9,7 +9,12 @@
 #include "lib/record/change.h"
 #include "lib/record/evolve.h"
 
-enum { SAMPLE_BYTES = 64 * 1024 * 1024, SAMPLE_MS = 15000, TRIAL_SAMPLE_MS = 2000, SAMPLE_SCHEMA_MS = 1000 };
+enum {
+    SAMPLE_BYTES = 64 * 1024 * 1024,
+    SAMPLE_MS = 15000,
+    TRIAL_SAMPLE_MS = 2000,
+    SAMPLE_SCHEMA_MS = 1000
+};
 
 struct sample {
     struct worker *worker;
@@ -50,11 +55,10 @@ static uint64_t sample_record(struct sample *sample, const struct weir_read_reco
     uint64_t bytes = 0;
     /* A record whose schema is not at hand gets its columns when it is delivered. */
     bool is_decoded = record_decode(&plan->spec, plan->registry,
-                                    clock_steady_ms() < sample->until_ms ? SAMPLE_SCHEMA_MS : 0, &source,
-                                    &sample->room, &(struct error){0}) == STATUS_OK;
-    sample->failed |=
-        is_decoded && plan_wants_record(plan, record) &&
-        record_add(&plan->spec, &plan->columns, &source, &item, &bundle) != STATUS_OK;
+                                    clock_steady_ms() < sample->until_ms ? SAMPLE_SCHEMA_MS : 0,
+                                    &source, &sample->room, &(struct error){0}) == STATUS_OK;
+    sample->failed |= is_decoded && plan_wants_record(plan, record) &&
+                      record_add(&plan->spec, &plan->columns, &source, &item, &bundle) != STATUS_OK;
     sample->schemas = bundle.schemas;
     bundle.schemas = (struct buf){0};
     for (size_t i = 0; i < bundle.count; i++) {
