@@ -248,6 +248,7 @@ def test_an_outage_means_waiting(flow):
     flow.put(known + avro(2, "n2"), new + avro(3, "n3"), known + avro(4, "n4"))
     flow.waits(f"waiting for schema 2 of registry {flow.name}: {flow.registry.url} returned 503")
     flow.counts(2)
+    assert json.loads(flow.ctl("describe", "--json").stdout)["report"]["behind_records"] >= 1
     wait_until(lambda: any(flow.name in command for command in flow.rig.failing()), 90, "health names the delivery", every=1)
     flow.registry.outage = None
     flow.counts(4)
@@ -259,8 +260,9 @@ def test_no_failure_of_the_registry_rejects_a_record(flow):
     flow.put(flow.registry.add(ID_AND_NOTE) + avro(1, "n1"))
     flow.registry.outage = 500
     flow.deliver("lake")
-    for flow.registry.outage, trouble in (((404, b"<html>no such page</html>"), "returned 404"), ((200, b"<html>log in</html>"), "returned no schema"),
-                                          ((302, b"", {"Location": flow.registry.url}), "redirect"), (401, "check the target's credentials")):
+    for response, trouble in (((404, b"<html>no such page</html>"), "returned 404"), ((200, b"<html>log in</html>"), "returned no schema"),
+                              ((302, b"", {"Location": flow.registry.url}), "redirect"), (401, "check the target's credentials")):
+        flow.registry.outage = response
         flow.waits(trouble)
     flow.ctl("pause")
     flow.rig.ctl("target", "delete", flow.name)

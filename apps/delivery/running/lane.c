@@ -492,16 +492,17 @@ void lane_take(struct lane *lane, const struct weir_delivery *records)
     AUTO(decoding_release) struct decoding room = {0};
     uint64_t count = 0, bytes = 0;
     (void)pthread_mutex_lock(&lane->lock);
+    lane->behind_records = records->behind_records + records->count; /* in case one has to wait */
     for (; count < records->count && take_record(lane, &records->records[count],
                                                  weir_lease_details(lane->lease, count), &room);
          count++) {
         bytes += records->records[count].data_size;
+        lane->behind_records--;
     }
     atomic_fetch_add(&delivery->worker->records, count);
     atomic_fetch_add(&delivery->worker->bytes, bytes);
     atomic_fetch_add(&delivery->records, count);
     atomic_fetch_add(&delivery->bytes, bytes);
-    lane->behind_records = records->behind_records;
     lane->behind_bytes = records->behind_bytes;
     lane->behind_ms = records->behind_ms;
     (void)pthread_cond_broadcast(&lane->news);
