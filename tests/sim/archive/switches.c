@@ -151,7 +151,7 @@ static void run_controller(void)
 
 static void run_workers(void)
 {
-    if (happens(has_faults() || run.state.stage < HANDOVER_FROZEN ? 150 : 15)) {
+    if (store_is_there() && happens(has_faults() || run.state.stage < HANDOVER_FROZEN ? 150 : 15)) {
         run.store_away_until_ms = run.now_ms + rng_below(&run.rng, happens(3) ? 120000 : 5000);
     }
     if (store_is_there() && run.state.stage != HANDOVER_HANDED && happens(10)) {
