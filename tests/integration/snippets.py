@@ -66,7 +66,8 @@ while read -r line <&3; do
     if weir stream describe left-over; then exit 1; fi
 done 3<typed
 kill $!; wait"""
-KAFKA = "docs/using/kafka.md"  # its cluster has Kafka's ports
+KAFKA, DETAILS = "docs/using/kafka.md", "docs/using/record-details.md"
+WITH_KAFKA = KAFKA, DETAILS, "docs/reference/kafka.md"  # their clusters have Kafka's ports
 QUERY = """cat >app.sql <<'END'
 CREATE INPUT trades ("ticker" VARCHAR(8), "price" DOUBLE) FROM STREAM 'trades' FORMAT JSON;
 CREATE REFERENCE TABLE companies ("ticker" VARCHAR(8), "name" VARCHAR(32)) FROM FILE 'companies.csv' FORMAT CSV;
@@ -150,6 +151,7 @@ TYPED = [
     Typed("docs/using/firehose.md", "cat", settles=True),
     Typed("docs/using/functions.md", "import json", run="cp typed resize.py"),
     Typed("docs/using/functions.md", "weirctl delivery target create", "resizing cat.png", ends=False),
+    Typed(DETAILS, "mkdir"),
     Typed(KAFKA, "weir dev", run=ON_A_FREE_PORT.replace('exec weir "$@"', 'exec weir "$@" --kafka-port 0')),
     Typed(KAFKA, "weirctl stream create"),
     Typed(KAFKA, "weirctl stream reshard"),
@@ -339,7 +341,7 @@ class Readers(contextlib.ExitStack):
             home = tempfile.mkdtemp(prefix="weir-reader-")
             self.callback(shutil.rmtree, home, ignore_errors=True)
             cluster = self.enter_context(Cluster(self.bin, directory=os.path.join(home, "build", "quickstart"), console=True,
-                                                 kafka=page == KAFKA))
+                                                 kafka=page in WITH_KAFKA))
             self.page, self.reader = page, Reader(cluster, home)
         return self.reader
 
