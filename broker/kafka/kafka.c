@@ -99,12 +99,14 @@ bool kafka_broker_address(const struct kafka_connection *c, const struct route_b
 
 /* ---- events ---- */
 
-/* A client that reaches no broker tries its bootstrap list again, and so finds the primary. */
-static void leave_if_secondary(struct kafka *k)
+/* A client that reaches no broker tries its bootstrap list again, and so finds the primary. It gets
+ * no more responses, since a Produce would wait for the end of the fence until its timeout. */
+static void disconnect_if_secondary(struct kafka *k)
 {
     if (site_is_secondary(route_settings(k->broker->route))) {
-        LIST_FOR_EACH (node, &server_of(k)->connections) {
-            kafka_client_leave(CONTAINER_OF(node, struct client, node));
+        LIST_FOR_EACH_SAFE (node, &server_of(k)->connections) {
+            kafka_client_abort(CONTAINER_OF(node, struct client, node),
+                               "this site is not the primary");
         }
     }
 }
@@ -112,7 +114,7 @@ static void leave_if_secondary(struct kafka *k)
 void kafka_on_route_changed(struct kafka *k)
 {
     if (k->phase != KAFKA_CLOSED) {
-        leave_if_secondary(k);
+        disconnect_if_secondary(k);
         kafka_end_waits(server_of(k));
         TELL_PARTS(server_of(k), on_route_changed, k)
     }

@@ -277,7 +277,7 @@ def tour_archive(world, t):
     os.mkdir(store)
     world.weirctl("delivery", "target", "create", "cold", "--folder", store)
     world.weirctl("archive", "set", "--target", "cold", "--lag", "1s")
-    t("GET /archive", lambda r: "payroll" in r["unprotected"], ann=200)
+    t("GET /archive", lambda r: "payroll" in r["unprotected"] and (r["role"], r["standbys"]) == ("primary", []), ann=200)
     same("payroll" in t.ann("GET /archive")["unprotected"], False, "whether Ann sees another's stream among the unprotected")
     for stream in ("payroll", "orders"):
         world.weirctl("stream", "archive", stream, "--local", "5s", "--allow-clear")

@@ -4,7 +4,9 @@
 
 #include "apps/console/api/shared.h"
 #include "apps/status/site.h"
+#include "base/clock.h"
 #include "base/stream_name.h"
+#include "client/admin/whole.h"
 
 static void write_cluster(struct call *call, const struct weir_archive *archive)
 {
@@ -43,6 +45,53 @@ static void write_stream(const struct weir_archive *archive,
     json_object_end(json);
 }
 
+static const char *standby_trouble(const Weir__SiteReport *report, uint64_t now_ms)
+{
+    if (report->role != WEIR__SITE_REPORT__ROLE__STANDBY) {
+        return "";
+    }
+    return report->time_ms == 0 || now_ms >= report->silent_ms ? "it is silent"
+           : report->is_too_old                                ? "its release is too old"
+           : report->obstacle[0] != '\0'                       ? report->obstacle
+           : report->is_behind                                 ? "it is behind"
+                                                               : "";
+}
+
+static void write_standby(const Weir__SiteReport *report, bool is_this_site, struct json *json)
+{
+    static const char *const roles[] = {"standby", "drill", "taking over", "primary"};
+    json_object_begin(json, NULL);
+    json_string(json, "name", report->name);
+    json_bool(json, "is_this_site", is_this_site);
+    json_string(json, "role",
+                roles[report->role <= WEIR__SITE_REPORT__ROLE__PRIMARY ? report->role : 0]);
+    json_string(json, "release", report->release);
+    json_figure(json, "seen_ms", report->time_ms != 0 ? (double)report->time_ms : UNKNOWN);
+    json_figure(json, "behind_ms", report->line != 0 ? (double)report->behind_ms : UNKNOWN);
+    json_nonempty(json, "trouble", standby_trouble(report, clock_unix_ms()));
+    if (report->drill != NULL && report->drill->took_ms != 0) {
+        json_object_begin(json, "drill");
+        json_number(json, "time_ms", report->drill->time_ms);
+        json_number(json, "took_ms", report->drill->took_ms);
+        json_nonempty(json, "failure", report->drill->failure);
+        json_object_end(json);
+    }
+    json_object_end(json);
+}
+
+static void write_sites(const Weir__ArchiveStatus *status, struct json *json)
+{
+    json_string(json, "role", site_role_name(status));
+    json_array_begin(json, "standbys");
+    if (status->own_report != NULL) {
+        write_standby(status->own_report, true, json);
+    }
+    for (size_t i = 0; i < status->n_reports; i++) {
+        write_standby(status->reports[i], false, json);
+    }
+    json_array_end(json);
+}
+
 void handle_archive(struct call *call)
 {
     struct weir_archive *archive = NULL;
@@ -54,6 +103,7 @@ void handle_archive(struct call *call)
     const char *name = params_text(&call->params, "stream");
     uint64_t bytes = 0, streams = 0;
     write_cluster(call, archive);
+    write_sites(whole_archive_status(archive), &call->json);
     for (size_t i = 0; i < archive->stream_count; i++) {
         bytes += archive->streams[i].bytes;
         streams += !stream_is_internal(archive->streams[i].name);

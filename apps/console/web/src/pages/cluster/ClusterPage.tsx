@@ -12,6 +12,7 @@ import { ArchiveCard } from "./ArchiveCard";
 import { BalanceLeaders, Rebalance, StopRebalance } from "./actions";
 import { BrokerFacts, ProcessPanel } from "./ProcessPanel";
 import { ReplicaLegend, Replicas } from "./Replicas";
+import { SitesCard } from "./SitesCard";
 import { Zones } from "./Zones";
 
 const MOVE_COLUMNS: Column<Move>[] = [
@@ -66,6 +67,7 @@ function Details({ cluster }: { cluster: Cluster }) {
         )}
       </Zones>
       <ArchiveCard />
+      <SitesCard />
       <Card title="Replica moves" aside={cluster.waits_for && sentence(cluster.waits_for)} flush>
         <Table
           label="Replica moves"

@@ -35,7 +35,8 @@ function Headers({ headers }: Pick<RecordDetails, "headers">) {
     <>
       {[...headers.entries()].map(([place, header]) => (
         <div key={place}>
-          <Bytes text={header.name} base64={header.name_base64} />: <Bytes text={header.value} base64={header.value_base64} />
+          <Bytes text={header.name} base64={header.name_base64} />:{" "}
+          <Bytes text={header.value} base64={header.value_base64} />
         </div>
       ))}
     </>

@@ -13,7 +13,12 @@ const PREVIEW_BYTES = 256;
 const Preview = memo(({ record }: { record: RecordRow }) => {
   const data = fromBase64(record.preview_base64);
   const text = record.decoded_preview ?? decode(data, data.length >= PREVIEW_BYTES);
-  const tags = [record.gzip && "gzip", record.decoded_preview && "decoded", text === null && "binary", text === "" && "empty"].filter(Boolean);
+  const tags = [
+    record.gzip && "gzip",
+    record.decoded_preview && "decoded",
+    text === null && "binary",
+    text === "" && "empty",
+  ].filter(Boolean);
   return (
     <>
       {tags.length > 0 && <span className="tag">{tags.join(", ")}</span>}
