@@ -32,8 +32,8 @@ static const char *const well_known_files[] = {
     "message Money {string currency_code=1; int64 units=2; int32 nanos=3;}"
     "message LatLng {double latitude=1; double longitude=2;}",
 
-    "syntax='proto3'; package confluent.type;"
-    "message Decimal {bytes value=1; uint32 precision=2; int32 scale=3;}",
+    ("syntax='proto3'; package confluent.type;"
+     "message Decimal {bytes value=1; uint32 precision=2; int32 scale=3;}"),
 };
 
 static const struct serde_logical well_known_types[] = {

@@ -204,9 +204,8 @@ def proto_message(rng, name, syntax, types, inner=""):
         number = next(numbers)
         return f"{label} {kind or rng.choice(rng.choice([KEYS + ['float', 'double', 'bytes'], types]))} f{number} = {number}{options}; // {{"
 
-    for _ in range(rng.randint(3, 10)):
-        number = next(numbers)
-        lines.append(rng.choice([
+    def statement(number):
+        return rng.choice([
             lambda: field("optional" if syntax == "proto2" else ""),
             lambda: field("optional", options=' [json_name = "j%d;]"]' % number),
             lambda: field("repeated"),
@@ -214,7 +213,9 @@ def proto_message(rng, name, syntax, types, inner=""):
             lambda: field("", f"map<{rng.choice(KEYS)}, {rng.choice(KEYS + types)}>"),
             lambda: f"oneof o{number} {{\n{field('')}\n{field('')}\n}}",
             lambda: f"{rng.choice(['optional', 'repeated'])} group G{number} = {number} {{ optional sint32 n = 1; }}" if syntax == "proto2" else "",
-        ])())
+        ])()
+
+    lines += [statement(next(numbers)) for _ in range(rng.randint(3, 10))]
     return f"message {name} {{\n" + "\n".join(lines) + "\n}\n"
 
 

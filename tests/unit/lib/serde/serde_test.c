@@ -27,7 +27,7 @@ static int release(void **state)
 
 #define SERDE_TEST(name) TEST_IN(NULL, release, name)
 
-static struct bytes swapped(struct bytes text, char from, char to)
+static struct bytes swapped(struct bytes text, uint8_t from, uint8_t to)
 {
     char *copy = arena_take(&arena, text.size + 1);
     for (size_t i = 0; i < text.size; i++) {
@@ -96,8 +96,9 @@ static const char *repeated(const char *part, size_t count, const char *end)
     return text;
 }
 
-#define assert_has(text, part) assert_string_equal(strstr(text, part) != NULL ? part : text, part)
-#define assert_columns(text)   assert_string_equal((const char *)stated->columns.data, text)
+#define assert_has(text, part) \
+    assert_string_equal(strstr(text, part) != NULL ? (part) : (text), part)
+#define assert_columns(text) assert_string_equal((const char *)stated->columns.data, text)
 
 /* ---- Avro ---- */
 
