@@ -153,11 +153,11 @@ PARTS = {
                      "apps/analytics/snapshots apps/analytics/stated apps/registry client/admin lib/function lib/record lib/serde proto/schema "
                      "client/consumer client/handle client/producer client/queue client/reader",
     "apps/console": "lib/access apps/analytics/definition apps/cli/common apps/cli/data apps/cli/stream apps/status lib/aws lib/delivery/* lib/http lib/iam "
-                    "lib/objects lib/oidc lib/process lib/topics proto/net lib/gzip lib/record",
+                    "client/admin lib/objects lib/oidc lib/process lib/topics proto/net lib/gzip lib/record",
     "apps/cli": "lib/flow lib/access lib/analytics lib/archive apps/status lib/topics lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec "
                 "apps/analytics/definition apps/analytics/live lib/usage lib/record lib/record/file lib/gzip lib/sql/plan "
                 "apps/registry lib/serde apps/analytics/prepare apps/analytics/stated apps/analytics/tables lib/sql/task "
-                "client/admin client/queue client/reader proto/schema proto/wire lib/kafka_topic",
+                "lib/aws lib/oidc client/cluster proto/net client/admin client/queue client/reader proto/schema proto/wire lib/kafka_topic",
 }
 # Folders whose headers are all public; and everywhere the list of what mutants leave out.
 OPEN = ("lib/kafka_topic",

@@ -25,6 +25,7 @@ weir_library(client_program
             cluster/disks.c cluster/figures.c cluster/limits.c cluster/moves.c cluster/skip_damage.c cluster/teams.c
             cluster/operate.c cluster/processes.c cluster/top.c cluster/top_json.c cluster/upgrade_check.c cluster/way_back.c
             archive/change.c archive/recover.c archive/show.c archive/skip.c site/lost.c site/lost_topics.c site/status.c site/switch.c console/console.c health/health.c health/acknowledge.c
+            login/browser.c login/command.c login/device.c login/exchange.c login/https.c login/provider.c login/saved.c
             iam/endpoint.c iam/iam.c iam/iam_account.c iam/iam_audit.c iam/iam_import.c iam/iam_test.c iam/iam_words.c
             iam/audit_events.c iam/iam_providers.c iam/iam_review.c iam/keyring.c iam/keys.c
             data/bench.c data/bench_get.c data/bench_put.c data/child.c data/consume.c data/consume_exec.c data/get.c
@@ -36,8 +37,10 @@ weir_library(client_program
             delivery/delivery.c delivery/delivery_schema.c delivery/delivery_show.c delivery/delivery_target.c
             delivery/delivery_invoke.c delivery/delivery_tools.c delivery/delivery_update.c topic/topic.c
             topic/bulk.c topic/call.c topic/manage.c topic/publish.c cluster/space.c
-    LINK access archive lib_kafka_topic status cli_dev iam iam_rights client_cli client_multilang client_upgrade weir_client
+    LINK access archive aws oidc ${CMAKE_DL_LIBS} lib_kafka_topic status cli_dev iam iam_rights client_cli client_multilang client_upgrade weir_client
          analytics_live analytics_definition analytics_configuration analytics_prepare analytics_stated analytics_tables delivery_spec record_details record_search registry topics usage_prices)
+# login/https.c loads libcurl when it needs it.
+target_include_directories(client_program SYSTEM PRIVATE ${CURL_INCLUDE_DIRS})
 target_compile_definitions(client_program PRIVATE WEIR_VERSION="${PROJECT_VERSION}")
 
 weir_program(weir SOURCES weir.c LINK client_program)

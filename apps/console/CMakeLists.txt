@@ -2,7 +2,7 @@
 weir_library(console_request
     SOURCES request/command_line.c request/current.c request/fields.c request/filter.c request/guard.c
             request/reply.c request/routes.c request/sso.c
-    LINK aws delivery_spec http iam weir_headers record_search gzip m PkgConfig::OPENSSL)
+    LINK aws delivery_spec http iam oidc weir_headers record_search gzip m PkgConfig::OPENSSL)
 
 weir_library(console_api
     SOURCES core/call.c core/collector.c core/figures.c core/provider.c core/response.c core/sessions.c core/subprocess.c

@@ -6,6 +6,7 @@
 
 #include "base/cleanup.h"
 #include "client/admin/admin.h"
+#include "client/admin/token.h"
 #include "proto/schema/rights.pb-c.h"
 
 void weir_rights_answer_free(struct weir_rights_answer *answer)
@@ -75,13 +76,21 @@ enum weir_status weir_assume_role_with_web_identity(struct weir_client *client,
                                                     struct weir_error *error)
 {
     AUTO(buf_release) struct buf form = {0};
-    Weir__WebIdentity body = WEIR__WEB_IDENTITY__INIT;
     if (token_file_write_form(request->role_arn, request->session_name, request->token,
                               request->duration_s, &form) != STATUS_OK) {
         return handle_error(error, STATUS_NO_MEMORY, "out of memory");
     }
-    body.form = (ProtobufCBinaryData){.data = form.data, .len = form.size};
-    body.source = admin_text(request->source_address);
+    return admin_present_token(client, buf_bytes(&form), request->source_address, timeout_ms, out,
+                               error);
+}
+
+enum weir_status admin_present_token(struct weir_client *client, struct bytes form,
+                                     const char *source_address, uint32_t timeout_ms,
+                                     struct weir_rights_answer **out, struct weir_error *error)
+{
+    Weir__WebIdentity body = WEIR__WEB_IDENTITY__INIT;
+    body.form = (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)form.data, .len = form.size};
+    body.source = admin_text(source_address);
     const struct admin_question question = {
         .method = RPC_WEB_IDENTITY, .body = &body.base, .take = take, .drop = drop};
     return admin_ask(client, &question, ADMIN_WAIT(timeout_ms, out, error));

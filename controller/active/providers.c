@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "controller/active/flows.h"
+#include "controller/active/user_info.h"
 #include "lib/iam/rights/rights.h"
 #include "lib/oidc/fetch.h"
 
@@ -32,6 +33,7 @@ struct known {
 
 struct providers {
     struct list known;
+    struct user_infos user_infos;
     uint64_t store_ms; /* no keys are stored before */
 };
 
@@ -78,7 +80,7 @@ static struct known *find_or_add(struct controller *c, const Weir__RightsRow *ro
 static void start(struct controller *c, struct known *known, const Weir__OidcProvider *provider)
 {
     known->running = oidc_fetch_start(&(struct oidc_source){
-        known->name, provider->ca, provider->thumbprints, provider->n_thumbprints});
+        known->name, provider->ca, provider->thumbprints, provider->n_thumbprints, NULL});
     known->started_ms = controller_now(c);
     known->is_doubted = false;
     if (known->running == NULL) {
@@ -89,7 +91,7 @@ static void start(struct controller *c, struct known *known, const Weir__OidcPro
 
 static void finish(struct controller *c, struct known *known)
 {
-    if (oidc_fetch_keys(known->running, &known->error) != NULL) {
+    if (oidc_fetch_result(known->running, &known->error) != NULL) {
         oidc_fetch_free(known->last_good);
         known->last_good = known->running;
         known->error.status = STATUS_OK;
@@ -104,7 +106,7 @@ const char *providers_keys(const struct controller *c, const Weir__RightsRow *pr
 {
     const struct known *known = find(c, provider);
     struct error unused;
-    return known != NULL && known->last_good != NULL ? oidc_fetch_keys(known->last_good, &unused)
+    return known != NULL && known->last_good != NULL ? oidc_fetch_result(known->last_good, &unused)
                                                      : provider->provider->keys;
 }
 
@@ -126,6 +128,15 @@ enum provider_doubt providers_doubt(struct controller *c, const Weir__RightsRow 
                                                           : PROVIDER_IS_UNREACHED;
     }
     return known->error.status == STATUS_OK ? PROVIDER_IS_CURRENT : PROVIDER_IS_UNREACHED;
+}
+
+bool providers_user_info(struct controller *c, const Weir__RightsRow *row, const char *access_token,
+                         const char **out)
+{
+    const Weir__OidcProvider *provider = row->provider;
+    const struct oidc_source source = {row->name, provider->ca, provider->thumbprints,
+                                       provider->n_thumbprints, access_token};
+    return user_infos_get(&own(c)->user_infos, &source, controller_now(c), out);
 }
 
 /* If another change of the rights comes first, the next look proposes it again. */
@@ -164,6 +175,7 @@ static uint64_t tick(struct controller *c)
     const Weir__RightsRow *row;
     uint64_t now_ms = controller_now(c), pause_ms = LOOK_MS;
     forget_changed(c, rights);
+    user_infos_expire(&own(c)->user_infos, now_ms);
     for (size_t i = 0; (row = rights_at(rights, PROVIDER, i)) != NULL; i++) {
         struct known *known = find_or_add(c, row);
         if (known == NULL) {
@@ -205,6 +217,7 @@ static uint64_t begin(struct controller *c)
 
 static void end(struct controller *c)
 {
+    user_infos_expire(&own(c)->user_infos, UINT64_MAX);
     LIST_FOR_EACH_SAFE (node, &own(c)->known) {
         forget(CONTAINER_OF(node, struct known, node));
     }

@@ -15,3 +15,8 @@ enum provider_doubt {
 
 /* None of those keys has signed a token, so the provider may have a new one. */
 enum provider_doubt providers_doubt(struct controller *c, const Weir__RightsRow *provider);
+
+/* False: it is being asked, so ask again soon. Otherwise *out is the response of the provider's UserInfo,
+ * borrowed for this turn of the loop, or NULL if there is none. */
+bool providers_user_info(struct controller *c, const Weir__RightsRow *row, const char *access_token,
+                         const char **out);

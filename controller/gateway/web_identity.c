@@ -29,6 +29,15 @@ static bool try_token(struct controller *c, struct session_call *asker, struct i
         return true;
     }
     if (jwks_verify(bytes_of_string(providers_keys(c, token.provider)), &token.jwt, call->arena)) {
+        const char *access_token = iam_token_for_user_info(call, &token), *response = NULL;
+        if (access_token != NULL &&
+            !providers_user_info(c, token.provider, access_token, &response)) {
+            session_reply_error(asker, STATUS_BUSY, NULL, "the provider's UserInfo is being asked");
+            return false;
+        }
+        if (access_token != NULL) {
+            iam_take_user_info(call, &token, response);
+        }
         role_assume(c, call, &token);
         return true;
     }
@@ -41,7 +50,7 @@ static bool try_token(struct controller *c, struct session_call *asker, struct i
     return true;
 }
 
-/* No policy has judged a bad token. Its subject is known only if its signature was good. */
+/* No policy has refused a bad token or request. Its subject is known only if its signature was good. */
 static void audit_bad_token(const struct iam_call *call)
 {
     struct rights_request request = call->by;
@@ -60,9 +69,7 @@ static void audit_bad_token(const struct iam_call *call)
 static bool decide(struct controller *c, struct session_call *asker, struct iam_call *call)
 {
     bool is_decided = try_token(c, asker, call);
-    if (call->http != 0 && (strcmp(call->code, "InvalidIdentityToken") == 0 ||
-                            strcmp(call->code, "ExpiredTokenException") == 0 ||
-                            strcmp(call->code, "IDPCommunicationError") == 0)) {
+    if (call->http != 0 && strcmp(call->code, "AccessDenied") != 0) {
         audit_bad_token(call);
     }
     return is_decided;

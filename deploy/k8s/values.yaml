@@ -32,6 +32,10 @@ securityContext: {}
 # stdout: brokers and controllers also print the audit trail, one JSON object to a line, for your log collector.
 audit: {stdout: false}
 
+# The proxy through which the controllers and the console reach identity providers (docs/operating/single-sign-on.md).
+#   {url: "http://proxy.example:3128", noProxy: [.svc, .corp.example]}
+proxy: {}
+
 # Labels for every object and pod. The chart reserves app.kubernetes.io/name, instance, component and part-of.
 commonLabels: {}
 

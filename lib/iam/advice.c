@@ -7,6 +7,7 @@
 struct advising {
     void (*say)(void *context, uint32_t statement, const char *text);
     void *context;
+    const struct iam_policy *policy;
     uint32_t statement;
 };
 
@@ -52,23 +53,11 @@ static bool is_claim(const struct condition *condition, const char *claim)
                        size) == 0;
 }
 
-static bool is_of_token(const struct statement *statement, const struct condition *condition)
-{
-    static const char *const claims[] = {":sub", ":aud", ":oaud", ":amr", ":email", ":groups"};
-    size_t count = statement->providers != NULL ? sizeof(claims) / sizeof(claims[0]) : 1;
-    for (size_t i = 0; i < count; i++) {
-        if (is_claim(condition, claims[i])) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool admits_any_subject(const struct statement *statement)
+static bool admits_any_subject(const struct iam_policy *policy, const struct statement *statement)
 {
     for (uint32_t i = 0; i < statement->condition_count; i++) {
         const struct condition *one = &statement->conditions[i];
-        if (is_claim(one, ":sub") || is_claim(one, ":groups") || is_claim(one, ":email")) {
+        if (claim_use_of(policy, one->key, one->tag) == CLAIM_OF_SUBJECT) {
             return false;
         }
     }
@@ -91,7 +80,7 @@ static void look_at(const struct advising *a, const struct statement *statement)
         say(a, "it denies all users and roles, because an account in ", "NotPrincipal",
             " exempts only its root; if that is not meant, list them too");
     }
-    if (admits_any_subject(statement)) {
+    if (admits_any_subject(a->policy, statement)) {
         say(a,
             "it admits everybody who has a token of the provider; if that is not meant, add a "
             "condition on its ",
@@ -107,10 +96,17 @@ static void look_at(const struct advising *a, const struct statement *statement)
         if (condition->key == IAM_USER_AGENT || condition->key == IAM_REFERER) {
             say(a, "", name, " is set by the client, so it does not restrict access");
         }
-        if (is_never_present(condition) && !is_of_token(statement, condition)) {
-            char key[80];
-            (void)snprintf(key, sizeof(key), "%s%.*s", condition->key == IAM_OTHER ? "" : name,
-                           PRINT_BYTES(condition->tag));
+        char key[120];
+        (void)snprintf(key, sizeof(key), "%s%.*s", condition->key == IAM_OTHER ? "" : name,
+                       PRINT_BYTES(condition->tag));
+        enum claim_use use = claim_use_of(a->policy, condition->key, condition->tag);
+        if (use == CLAIM_UNSUPPORTED) {
+            say(a, "the condition key ", key,
+                " is not supported: it can refuse a token, but never admits one");
+            continue;
+        }
+        bool is_of_session = statement->providers == NULL && is_claim(condition, ":sub");
+        if (is_never_present(condition) && use == CLAIM_NONE && !is_of_session) {
             say(a, "no request here has the condition key ", key, "");
             continue;
         }
@@ -126,7 +122,7 @@ static void look_at(const struct advising *a, const struct statement *statement)
 void iam_advise(const struct iam_policy *policy,
                 void (*tell)(void *context, uint32_t statement, const char *text), void *context)
 {
-    struct advising a = {.say = tell, .context = context};
+    struct advising a = {.say = tell, .context = context, .policy = policy};
     for (; a.statement < policy->count; a.statement++) {
         const struct statement *statement = &policy->statements[a.statement];
         if (statement == policy->unknown_in) {

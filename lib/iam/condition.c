@@ -335,7 +335,9 @@ static bool condition_holds(struct judge *judge, const struct condition *conditi
     const struct bytes *values = judge_values(judge, condition->key, condition->tag, &room, &count);
     const struct operation *operation = condition->operation;
     if (operation->test == TEST_NULL) {
-        return condition->values[0].flag == (count == 0);
+        bool may_be_missing = count > 0 && values[0].data == (const uint8_t *)iam_unknown_value &&
+                              judge->question->caller->kind == IAM_FEDERATED;
+        return may_be_missing ? denies : condition->values[0].flag == (count == 0);
     }
     if (count == 0) {
         return condition_holds_without(condition);

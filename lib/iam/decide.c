@@ -27,7 +27,9 @@ bool judge_expand(struct judge *judge, const struct template *pattern, bool is_f
             return false;
         }
         struct bytes text = values == 0 ? variable->otherwise : found[0];
-        if (text.size > TEMPLATE_TEXT_MAX - count) {
+        bool is_unknown_claim = text.data == (const uint8_t *)iam_unknown_value &&
+                                judge->question->caller->kind == IAM_FEDERATED;
+        if (text.size > TEMPLATE_TEXT_MAX - count || is_unknown_claim) {
             judge->failed = true;
             return false;
         }
@@ -104,6 +106,13 @@ static enum naming naming_of(const struct statement *statement, const struct iam
     return best;
 }
 
+/* AWS names a few providers without an ARN: "Federated": "accounts.google.com". */
+static bool is_built_in_provider(struct bytes principal, const struct iam_caller *caller)
+{
+    return principal.size > 0 && provider_of_principal(principal).size == principal.size &&
+           bytes_equal(principal, provider_of_principal(caller->name));
+}
+
 /* A service or a provider. A role that trusts "*" means the account, not all who have a token. */
 static enum naming naming_of_outsider(const struct statement *statement,
                                       const struct iam_caller *caller)
@@ -117,7 +126,8 @@ static enum naming naming_of_outsider(const struct statement *statement,
     }
     for (const struct node *one = all == NULL ? NULL : node_items(all); one != NULL;
          one = all->kind == NODE_LIST ? one->next : NULL) {
-        is_named = is_named || bytes_equal(one->text, caller->name);
+        is_named = is_named || bytes_equal(one->text, caller->name) ||
+                   (!is_service && is_built_in_provider(one->text, caller));
     }
     return is_named ? NAMED_CALLER : NAMED_NOT;
 }

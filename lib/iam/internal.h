@@ -93,6 +93,19 @@ NODISCARD enum status conditions_compile(struct arena *arena, const struct node 
                                          bool has_variables, struct statement *out,
                                          struct error *error);
 
+/* ---- claims.c ---- */
+
+/* The provider's name in a Federated principal: in an ARN, or one that AWS has built in. Else empty. */
+struct bytes provider_of_principal(struct bytes principal);
+
+enum claim_use {
+    CLAIM_NONE,       /* the key is not about a token of the policy's providers */
+    CLAIM_OF_SIGN_IN, /* everybody at the provider can have the same value */
+    CLAIM_OF_SUBJECT,
+    CLAIM_UNSUPPORTED
+};
+enum claim_use claim_use_of(const struct iam_policy *policy, enum iam_key key, struct bytes name);
+
 /* ---- judging ---- */
 
 struct judge {

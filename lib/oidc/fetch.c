@@ -19,7 +19,8 @@ struct oidc_fetch {
     uint64_t until_ms; /* clock_steady_ms() */
     struct arena arena;
     struct oidc_source source;
-    const char *keys;
+    const char *bearer; /* for the next request; or NULL */
+    const char *result;
     struct error error;
 };
 
@@ -128,6 +129,10 @@ static enum status get_trusting(struct oidc_fetch *fetch, const char *url, const
     (void)curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, why);
     (void)curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_body);
     (void)curl_easy_setopt(curl, CURLOPT_WRITEDATA, &body);
+    if (fetch->bearer != NULL) {
+        (void)curl_easy_setopt(curl, CURLOPT_HTTPAUTH, CURLAUTH_BEARER);
+        (void)curl_easy_setopt(curl, CURLOPT_XOAUTH2_BEARER, fetch->bearer);
+    }
     CURLcode code = perform(fetch, curl);
     (void)curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &http);
     if (code != CURLE_OK) {
@@ -161,7 +166,7 @@ static enum status get(struct oidc_fetch *fetch, struct bytes url, struct bytes 
 
 /* ---- the steps ---- */
 
-static enum status discover(struct oidc_fetch *fetch, struct bytes *out_url)
+static enum status discover(struct oidc_fetch *fetch, const char *member, struct bytes *out_url)
 {
     struct arena *arena = &fetch->arena;
     const char *name = fetch->source.name;
@@ -175,9 +180,9 @@ static enum status discover(struct oidc_fetch *fetch, struct bytes *out_url)
         return status;
     }
     if (node_parse(arena, body, DEPTH_MAX, &root, &fetch->error) != STATUS_OK ||
-        jwt_text(root, "jwks_uri").size == 0) {
+        jwt_text(root, member).size == 0) {
         return error_set(&fetch->error, STATUS_INVALID,
-                         "its discovery document is not JSON with a jwks_uri");
+                         "its discovery document is not JSON with a %s", member);
     }
     struct bytes issuer = jwt_text(root, "issuer");
     if (!bytes_equal(issuer, arena_format(arena, OIDC_SCHEME "%s", name))) {
@@ -185,7 +190,7 @@ static enum status discover(struct oidc_fetch *fetch, struct bytes *out_url)
                          "its discovery document names another issuer, '%.*s'", (int)issuer.size,
                          (const char *)issuer.data);
     }
-    *out_url = arena_copy(arena, jwt_text(root, "jwks_uri"));
+    *out_url = arena_copy(arena, jwt_text(root, member));
     return STATUS_OK;
 }
 
@@ -194,9 +199,16 @@ static void *run(void *data)
     struct oidc_fetch *fetch = data;
     struct bytes url = {0}, body = {0}, keys;
     struct error why;
-    if (discover(fetch, &url) == STATUS_OK && get(fetch, url, &body) == STATUS_OK) {
+    if (fetch->source.access_token != NULL) {
+        enum status status = discover(fetch, "userinfo_endpoint", &url);
+        fetch->bearer = fetch->source.access_token;
+        if (status == STATUS_OK && get(fetch, url, &body) == STATUS_OK) {
+            fetch->result = (const char *)body.data;
+        }
+    } else if (discover(fetch, "jwks_uri", &url) == STATUS_OK &&
+               get(fetch, url, &body) == STATUS_OK) {
         if (jwks_normalize(body, &fetch->arena, &keys, &why) == STATUS_OK) {
-            fetch->keys = (const char *)keys.data;
+            fetch->result = (const char *)keys.data;
         } else {
             (void)error_set(&fetch->error, why.status, "%.120s: %.130s", (const char *)url.data,
                             why.text);
@@ -229,9 +241,10 @@ struct oidc_fetch *oidc_fetch_start(const struct oidc_source *source)
     for (size_t i = 0; thumbprints != NULL && i < source->thumbprint_count; i++) {
         thumbprints[i] = copy_text(arena, source->thumbprints[i]);
     }
-    fetch->source =
-        (struct oidc_source){copy_text(arena, source->name), copy_text(arena, source->ca),
-                             thumbprints, source->thumbprint_count};
+    fetch->source = (struct oidc_source){
+        copy_text(arena, source->name), copy_text(arena, source->ca), thumbprints,
+        source->thumbprint_count,
+        source->access_token == NULL ? NULL : copy_text(arena, source->access_token)};
     fetch->until_ms = clock_steady_ms() + OIDC_FETCH_MS;
     if (arena->failed || thread_start(&fetch->thread, run, fetch) != 0) {
         arena_release(arena);
@@ -246,10 +259,10 @@ bool oidc_fetch_is_over(const struct oidc_fetch *fetch)
     return fetch->is_over;
 }
 
-const char *oidc_fetch_keys(const struct oidc_fetch *fetch, struct error *error)
+const char *oidc_fetch_result(const struct oidc_fetch *fetch, struct error *error)
 {
     *error = fetch->error;
-    return fetch->keys;
+    return fetch->result;
 }
 
 void oidc_fetch_free(struct oidc_fetch *fetch)

@@ -63,6 +63,17 @@ enum status jwt_parse(struct bytes text, struct arena *arena, struct jwt *out, s
                          : error_set(error, STATUS_INVALID, "it is not a signed JSON Web Token");
 }
 
+const struct node *jwt_read_user_info(struct bytes response, struct arena *arena)
+{
+    const struct node *claims;
+    struct error unused;
+    struct jwt jwt;
+    if (node_parse(arena, response, DEPTH_MAX, &claims, &unused) == STATUS_OK) {
+        return claims;
+    }
+    return jwt_parse(response, arena, &jwt, &unused) == STATUS_OK ? jwt.claims : NULL;
+}
+
 struct bytes jwt_text(const struct node *object, const char *name)
 {
     const struct node *member = node_get(object, name);

@@ -21,6 +21,10 @@ struct jwt {
 NODISCARD enum status jwt_parse(struct bytes text, struct arena *arena, struct jwt *out,
                                 struct error *error);
 
+/* The claims in a response of UserInfo, which is JSON or a token. Its signature adds nothing to TLS,
+ * and is not verified. NULL: it is neither. They borrow as above. */
+const struct node *jwt_read_user_info(struct bytes response, struct arena *arena);
+
 /* A member that is a string without control characters. Empty: there is none such. */
 struct bytes jwt_text(const struct node *object, const char *name);
 

@@ -30,6 +30,7 @@ class Site:
 
     def __init__(self, cluster, provider):
         self.cluster, self.provider, self.codes = cluster, provider, {}
+        self.user_info = None  # its response; None: the provider has no UserInfo
         self.secret_file = pathlib.Path(cluster.dir, "client-secret")
         self.secret_file.write_text(SECRET + "\r\n")
         self.clients_secret, self.method = SECRET, "client_secret_basic"
@@ -47,7 +48,10 @@ class Site:
             return usual if request.path == "/keys" else self.provider.outage or 404
         if request.path.endswith(DISCOVERY):
             return 200, usual[1] | {"authorization_endpoint": f"{url}/login?realm=a", "token_endpoint": f"{url}/token",
-                                    "token_endpoint_auth_methods_supported": [self.method]}
+                                    "token_endpoint_auth_methods_supported": [self.method],
+                                    **({"userinfo_endpoint": f"{url}/person"} if self.user_info else {})}
+        if request.path.endswith("/person"):
+            return self.user_info if request.headers["Authorization"].startswith("Bearer opaque-") else 401
         return self.redeem(request)
 
     def options(self, **changes):
@@ -67,7 +71,7 @@ class Site:
             return 401, {"error": "invalid_client"}
         if (asked.get("code_challenge"), asked.get("redirect_uri"), "authorization_code") != (challenge, form["redirect_uri"], form["grant_type"]):
             return 400, {"error": "invalid_grant", "error_description": "no such code\nforged line"}
-        return 200, {"id_token": token}
+        return 200, {"id_token": token, "access_token": f"opaque-{form['code']}"}
 
     def visit(self, browser, name="ann", spoil=str, **claims):
         """Does what the page and the provider's form do. Returns the parameters of POST /session."""
@@ -136,6 +140,33 @@ def a_code_serves_only_its_own_sign_in(site):
         expect(not any(text in log for text in (SECRET, mine["flow"], mine["code"], "\nforged line")), f"the log has a secret or a forged line: {log}")
 
 
+def groups_may_be_only_in_user_info(site):
+    """The roles' trust policies test the groups too."""
+    with console(site.cluster, *site.options()) as process:
+        site.user_info = 200, {"sub": "id-ann", "groups": ["data team"], "email": "ann@example.net"}
+        same(site.person(process, email=None).session["user"], "reader/ann@example.net", "who signed in")
+        same(site.person(process, groups=["ops"]).session["user"], "admin/ann@example.org", "with groups in the token")
+        site.refused(process, 403, "not about the token's subject", name="bob")
+        site.user_info = 503
+        site.refused(process, 403, "UserInfo answers with HTTP 503")
+    with console(site.cluster, *site.options(roles="admin, reader")) as process:
+        site.refused(process, 403, "do not trust you")
+        site.user_info = 200, {"sub": "id-ann", "groups": ["data team"]}
+        same(site.person(process).session["user"], "reader/ann@example.org", "by the trust policies alone")
+        site.refused(process, 403, "do not trust you", name="bob")
+    site.user_info = None
+
+
+def the_audit_log_has_refused_people(site):
+    with console(site.cluster, *site.options()) as process:
+        site.refused(process, 403, "no role for your groups", name="no-role", groups=["sales"])
+        site.refused(process, 403, "only among these roles", name="other-role", role="admin", groups=["data team"])
+        site.refused(process, 403, "do not trust you", name="untrusted", groups=["guests"])
+        site.refused(process, 401, "nonce", name="replayed", groups=["ops"], nonce="old")
+        for name in "no-role", "other-role", "untrusted", "replayed":
+            wait_for(f"the record of {name}", 15, lambda name=name: f"subject/id-{name}" in site.cluster.run("weirctl", "audit", "--refused").stdout)
+
+
 def clients_of_every_kind(site):
     with console(site.cluster, *site.options(roles="ops=admin", groups_claim="cognito:groups")) as process:
         site.refused(process, 403, "no claim 'cognito:groups'", groups=["ops"])
@@ -193,7 +224,8 @@ def wrong_settings_are_named(site):
 
 
 def main():
-    cases = (groups_choose_the_role, a_code_serves_only_its_own_sign_in, clients_of_every_kind, a_session_lasts_as_long_as_its_role_allows,
+    cases = (groups_choose_the_role, a_code_serves_only_its_own_sign_in, groups_may_be_only_in_user_info, the_audit_log_has_refused_people,
+             clients_of_every_kind, a_session_lasts_as_long_as_its_role_allows,
              the_longest_idle_person_makes_room, an_outage_ends_no_session, wrong_settings_are_named)
     arguments = arguments_of(__doc__, "--only", main=cases[:2])
     with_boto3()

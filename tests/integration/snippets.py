@@ -241,6 +241,8 @@ OTHERS = {
     ("docs/reference/performance.md", "tests/bench/all"): "needs other systems, and minutes",
     ("docs/operating/network.md", "# a broker's configuration"): "needs addresses of other networks: tests/integration/doors.py",
     ("docs/operating/single-sign-on.md", "weirctl iam provider create"): "needs a provider: tests/system/test_web_identity.py",
+    ("docs/operating/single-sign-on.md", "weirctl login"): "needs a provider: tests/system/test_login.py",
+    ("docs/operating/single-sign-on.md", "sasl.mechanism"): "needs a provider: tests/system/test_kafka_access.py",
     ("docs/operating/single-sign-on.md", "issuer="): "needs a Kubernetes: tests/deploy/kubelet",
     ("docs/operating/single-sign-on.md", "spec:"): "needs a Kubernetes: tests/deploy/kubelet",
     ("docs/operating/single-sign-on.md", "oidc-issuer"): "the console's configuration: tests/browser/sign_on.py",

@@ -15,6 +15,7 @@ from kafka import KafkaAdminClient
 from harness import ACCOUNT, patient, policy, unique, wait_for
 from harness.clients import assume_role, create_role
 from harness.kafka_clients import Kafka, dev_kafka, record_batch, records_in, scram_hello, scram_proof
+from harness.oidc import Key, Provider as IdentityProvider
 
 pytestmark = pytest.mark.cluster(kafka=True, cleartext=True, settings=["loops=2"])
 
@@ -42,9 +43,9 @@ def make_token(key, seconds=900, region="us-east-1"):
         return MSKAuthTokenProvider.generate_auth_token_from_credentials_provider(region, provider)
 
 
-def present(connection, token):
+def present(connection, token, extensions=""):
     assert connection.call("SaslHandshake", mechanism="OAUTHBEARER").error_code == 0
-    return connection.call("SaslAuthenticate", auth_bytes=f"n,,\1auth=Bearer {token}\1\1".encode())
+    return connection.call("SaslAuthenticate", auth_bytes=f"n,,\1auth=Bearer {token}\1{extensions}\1".encode())
 
 
 def with_token(kafka, key, broker=1, **options):
@@ -265,6 +266,70 @@ def test_kafka_python_logs_in_with_a_token(kafka, admin):
     client = KafkaAdminClient(**kafka.kafka_python(sasl_mechanism="OAUTHBEARER", sasl_oauth_token_provider=Provider()))
     assert topic in client.list_topics()
     client.close()
+
+
+# ---- tokens of OpenID Connect providers ----
+
+@pytest.fixture
+def provider(cluster, tmp_path):
+    with IdentityProvider(tmp_path) as running:
+        running.register(cluster)
+        yield running
+
+
+def role_for(admin, provider, subject, topic):
+    role = unique("role")
+    arn = admin.iam.create_role(RoleName=role, AssumeRolePolicyDocument=provider.trust({"StringEquals": {"sub": subject}}))["Role"]["Arn"]
+    admin.iam.put_role_policy(RoleName=role, PolicyName="p", PolicyDocument=policy("kinesis:*", stream_arn(topic)))
+    return role, arn
+
+
+def test_a_providers_token_gets_the_role_that_trusts_it(kafka, admin, cluster, provider):
+    def log_in(token, role=""):
+        connection = kafka.connect(kafka.leader_id(topic), log_in=False)
+        return connection, present(connection, token, role and f"role={role}\1")
+
+    topic, other = kafka.create_topic(), kafka.create_topic()
+    role, arn = role_for(admin, provider, "ann", topic)
+    for named in "", role, arn:
+        connection, outcome = log_in(provider.token(exp=int(time.time()) + 600), named)
+        assert outcome.error_code == 0 and 0 < outcome.session_lifetime_ms <= 600_000, outcome
+        wait_for("the role's policy is known", 20, lambda connection=connection: produce(connection, topic) == 0)
+        assert produce(connection, other) == TOPIC_DENIED
+    second = role_for(admin, provider, "ann", other)[0]
+    assert "cannot change" in present(connection, provider.token(), f"role={second}\1").error_message
+    stranger = unique("stranger")
+    for token, named, why in ((provider.token(sub=stranger), role, f"does not trust the subject '{stranger}'"), (provider.token(), "", "Several roles"),
+                              (provider.token(sub="bob"), "", "does not trust"), (provider.token(exp=1), role, "expired"),
+                              (provider.token(aud="mail"), role, "audience"), (Key(provider.folder).sign(provider.claims()), role, "has signed"),
+                              (provider.token(), "absent", "does not exist"), ("a.b.c", role, "JSON Web Token")):
+        connection, outcome = log_in(token, named)
+        assert outcome.error_code == LOGIN_FAILED and why in outcome.error_message and connection.is_closed(), outcome
+    event = wait_for("the refusal's record", 20, lambda: [one for one in audit(cluster, "--refused") if one["userIdentity"].get("subject") == stranger])[0]
+    assert event["userAgent"].startswith("kafka/") and event["resources"] == [{"ARN": arn}]
+
+
+def test_librdkafka_fetches_and_renews_a_providers_token(kafka, admin, provider):
+    """With the client credentials flow, which librdkafka has built in."""
+    def answer(request):
+        if request.path != "/token":
+            return provider.answer(request)
+        ends.append(int(time.time() + patient(2)) + 3)
+        return 200, {"access_token": provider.token(sub="loader", exp=ends[-1])}, {"Content-Type": "application/json"}
+
+    topic, ends, errors, sent = kafka.create_topic(), [], [], 0
+    role, provider.respond = role_for(admin, provider, "loader", topic)[0], answer
+    role_for(admin, provider, "loader", "other")
+    producer = confluent_kafka.Producer({name: value for name, value in kafka.librdkafka().items() if not name.startswith("sasl.")} | {
+        "sasl.mechanism": "OAUTHBEARER", "sasl.oauthbearer.method": "oidc", "sasl.oauthbearer.token.endpoint.url": f"{provider.origin}/token",
+        "sasl.oauthbearer.client.id": "loader", "sasl.oauthbearer.client.secret": "secret", "sasl.oauthbearer.extensions": f"role={role}",
+        "https.ca.location": str(provider.ca), "enable.idempotence": True})
+    while len(ends) < 2 or time.time() < ends[0] + 1:
+        producer.produce(topic, str(sent), on_delivery=lambda error, _: errors.append(error))
+        sent += 1
+        assert producer.flush(patient(30)) == 0
+        producer.poll(0.1)
+    assert errors == [None] * sent
 
 
 # ---- open connections ----

@@ -164,7 +164,13 @@ def test_algorithms(cluster, admin, unknown, algorithm):
      [{"groups": []}, {"groups": ["dev,ops"]}, {"groups": {"ops": "ops"}}, {"groups": ["ops\0"]}]),
     ({"StringLike": {"email": "*@example.com"}}, [{"email": "a@example.com"}, {"email": "a@example.com", "email_verified": True}],
      [{"email": "a@example.org"}, {"email": "a@example.com", "email_verified": False}]),
-], ids=["sub", "pattern", "aud", "amr", "groups", "email"])
+    ({"StringEquals": {"repository_id": "74", "ref": "refs/heads/main"}}, [{"repository_id": value, "ref": "refs/heads/main"} for value in ("74", 74)],
+     [{"repository_id": "74"}, {"Repository_ID": "74", "ref": "refs/heads/main"}]),
+    ({"StringNotEqualsIfExists": {"actor": "bot"}}, [{"actor": "ann"}, {}], [{"actor": "bot"}, {"actor": {"name": "bot"}}]),
+    ({"Null": {"environment": "true"}}, [{}], [{"environment": "production"}, {"environment": {}}]),
+    ({"Bool": {"ref_protected": "true"}}, [{"ref_protected": True}, {"ref_protected": "true"}], [{"ref_protected": False}, {}]),
+    ({"NumericEquals": {"google/organization_number": "7"}}, [{"google": {"organization_number": 7}}], [{"google": {"organization_number": 8}}]),
+], ids=["sub", "pattern", "aud", "amr", "groups", "email", "github", "negated", "null", "gitlab", "google"])
 def test_conditions(admin, provider, condition, admitted, refused):
     admin.iam.add_client_id_to_open_id_connect_provider(OpenIDConnectProviderArn=provider.arn, ClientID="console")
     role = create_role(admin, provider.trust(condition))
@@ -172,6 +178,51 @@ def test_conditions(admin, provider, condition, admitted, refused):
         assert assume(admin, role, provider.token(**claims))
     for claims in refused:
         assert refusal(admin, role, provider.token(**claims)) == "AccessDenied", claims
+
+
+def denying(provider, condition):
+    """A trust policy for all of the provider's tokens but those."""
+    statements = [json.loads(provider.trust(one))["Statement"][0] for one in (None, condition)]
+    return json.dumps({"Version": "2012-10-17", "Statement": [statements[0], statements[1] | {"Effect": "Deny", "Principal": "*"}]})
+
+
+@pytest.mark.parametrize(("condition", "admitted", "refused"), [
+    ({"StringEquals": {"actor": "bot"}}, [{"actor": "ann"}, {}], [{"actor": "bot"}, {"Actor": "ann", "actor": "bot"}, {"actor": [["bot"]]}]),
+    ({"StringLike": {"email": "*@rival.example"}}, [{"email": "a@example.com", "email_verified": False}],
+     [{"email": "a@rival.example", "email_verified": False}]),
+    ({"ForAnyValue:StringEquals": {"groups": "guests"}}, [{"groups": ["ops"]}, {}], [{"hasgroups": True}, {"_claim_names": {"groups": "src1"}}]),
+], ids=["actor", "unverified email", "groups that are left out"])
+def test_denials(admin, provider, condition, admitted, refused):
+    role = create_role(admin, denying(provider, condition))
+    for claims in admitted:
+        assert assume(admin, role, provider.token(**claims))
+    for claims in refused:
+        assert refusal(admin, role, provider.token(**claims)) == "AccessDenied", claims
+
+
+def test_an_unsupported_claim_is_refused_and_never_admits(bin_dir, tmp_path):
+    """A cluster without providers still stores such policies, as 1.2 did."""
+    with Cluster(bin_dir, controllers=1, deliveries=0, analysts=0, archivists=0) as own, Provider(tmp_path) as provider:
+        admin, by_provider = Administrator(own), json.loads(provider.trust())
+        by_provider["Statement"][0]["Condition"] = {"Null": {"sts:RoleAuthorizedByIdp": "false"}}
+        cases = [  # the policy, and whether it admits the event "pull", the event "push", and a token without the claim
+            (provider.trust({"StringEquals": {"event": "push"}}), [False, False, False]),
+            (provider.trust({"StringNotEquals": {"event": "pull"}}), [False, True, True]),
+            (provider.trust({"StringEqualsIfExists": {"event": "push"}}), [False, True, True]),
+            (provider.trust({"ForAllValues:StringEquals": {"event": "push"}}), [False, True, True]),
+            (provider.trust({"Null": {"event": "true"}}), [False, False, True]),
+            (provider.trust({"StringNotEquals": {"sub": f"${{{provider.name}:event}}"}}), [False, False, False]),
+            (denying(provider, {"StringEquals": {"event": "pull"}}), [False, True, True]),
+            (denying(provider, {"StringNotEquals": {"event": "push"}}), [False, False, False]),
+            (json.dumps(by_provider), [False, False, False])]
+        roles = [create_role(admin, trust) for trust, _ in cases]
+        provider.register(own)
+        for role, (trust, admits) in zip(roles, cases, strict=True):
+            tokens = [provider.token(event=event) for event in ("pull", "push", None)]
+            assert [bool(attempt(assume, "AccessDenied", admin=admin, role=role, token=token)) for token in tokens] == admits, trust
+            assert error_of(admin.iam.update_assume_role_policy, RoleName=role.split("/")[1], PolicyDocument=trust) == "MalformedPolicyDocument"
+            assert error_of(create_role, admin=admin, trust=trust) == "MalformedPolicyDocument"
+        assert "event is not supported" in own.run("weirctl", "iam", "check", check=False).stdout
 
 
 def test_a_role_admits_only_the_provider_that_it_names(cluster, admin, provider, tmp_path):
@@ -204,6 +255,18 @@ def test_policies_see_the_subject_and_the_tags_of_a_session(admin, provider, str
     assert refusal(admin, create_role(admin, provider.trust()), provider.token(**tags)) == "AccessDenied"
     for claim, value in zip(tags, ({"principal_tags": {"team": ["shop\0x"]}}, "ann\n"), strict=True):  # neither cut nor left out
         assert refusal(admin, role, provider.token(**tags | {claim: value})) == "ValidationError", claim
+
+
+def test_session_tags_may_be_flattened(admin, provider, stream):
+    tag, transitive = "https://aws.amazon.com/tags/principal_tags/team", "https://aws.amazon.com/tags/transitive_tag_keys"
+    role = create_role(admin, provider.trust(action=["sts:AssumeRoleWithWebIdentity", "sts:TagSession"]),
+                       policy("kinesis:PutRecord", Condition={"StringEquals": {"aws:PrincipalTag/team": "shop"}}))
+    for claims in {tag: "shop"}, {tag: ["shop"], transitive: ["team"]}:
+        put(session(admin, role, provider.token(**claims)))
+    assert error_of(put, caller=session(admin, role, provider.token(**{tag: "lab"}))) == "AccessDeniedException"
+    assert refusal(admin, role, provider.token(**{tag: ["shop", "lab"]})) == INVALID
+    assert refusal(admin, role, provider.token(**{tag: "shop", transitive: ["other"]})) == "InvalidParameterValue"
+    assert refusal(admin, create_role(admin, provider.trust()), provider.token(**{tag: "shop"})) == "AccessDenied"
 
 
 @pytest.mark.main

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "apps/cli/login/login.h"
 #include "base/cleanup.h"
 #include "base/split.h"
 #include "base/text_file.h"
@@ -41,7 +42,7 @@ static const char *variable(const char *name)
 
 /* ---- files ---- */
 
-static void config_path(const char *folder, const char *name, char out[PATH_MAX])
+void profile_config_path(const char *folder, const char *name, char out[PATH_MAX])
 {
     const char *config = variable("XDG_CONFIG_HOME"), *home = variable("HOME");
     (void)snprintf(out, PATH_MAX, "%s%s/weir/%s%s",
@@ -60,7 +61,7 @@ static bool is_name(const char *name)
 
 NODISCARD static enum status path_of(const char *name, char out[PATH_MAX], struct error *error)
 {
-    config_path("profiles/", name, out);
+    profile_config_path("profiles/", name, out);
     return is_name(name)
                ? STATUS_OK
                : error_set(error, STATUS_INVALID,
@@ -69,8 +70,7 @@ NODISCARD static enum status path_of(const char *name, char out[PATH_MAX], struc
                            PROFILE_NAME_BYTES - 1);
 }
 
-/* For text_file_free(). NULL: *error says why. */
-static char *read_profile(const char *name, struct error *error)
+char *profile_read(const char *name, struct error *error)
 {
     char path[PATH_MAX];
     if (path_of(name, path, error) != STATUS_OK) {
@@ -102,10 +102,23 @@ NODISCARD static enum status write_file(char *path, const char *text, struct err
     return text_file_write(path, text, error);
 }
 
+enum status profile_write(const char *name, const char *text, struct error *error)
+{
+    char path[PATH_MAX];
+    return path_of(name, path, error) == STATUS_OK ? write_file(path, text, error) : error->status;
+}
+
+enum status profile_choose(const char *name, struct error *error)
+{
+    char path[PATH_MAX];
+    profile_config_path("", CURRENT_FILE, path);
+    return write_file(path, name, error);
+}
+
 bool profile_current(char out[PROFILE_NAME_BYTES])
 {
     char path[PATH_MAX];
-    config_path("", CURRENT_FILE, path);
+    profile_config_path("", CURRENT_FILE, path);
     AUTO(text_file_free) char *text = text_file_read(path, &(struct error){0});
     (void)snprintf(out, PROFILE_NAME_BYTES, "%s", text == NULL ? "" : text);
     out[strcspn(out, " \r\n")] = '\0';
@@ -114,19 +127,42 @@ bool profile_current(char out[PROFILE_NAME_BYTES])
 
 /* ---- connecting ---- */
 
-/* NULL: none. `current` is room for the result. */
-static const char *chosen_profile(const struct program *program, char current[PROFILE_NAME_BYTES])
+/* Variables that name a cluster and no identity are completed by a sign-in at that cluster. */
+static bool completes_variables(const char *name)
+{
+    static const char *const identities[] = {"WEIR_CERT", "WEIR_ACCESS_KEY_ID", "AWS_ACCESS_KEY_ID",
+                                             "AWS_WEB_IDENTITY_TOKEN_FILE"};
+    for (size_t i = 0; i < sizeof(identities) / sizeof(*identities); i++) {
+        if (variable(identities[i]) != NULL) {
+            return false;
+        }
+    }
+    AUTO(text_file_free) char *text = profile_read(name, &(struct error){0});
+    return login_is_in(text) && bytes_are(text_file_value(text, "", settings[BOOTSTRAP].key),
+                                          variable("WEIR_BOOTSTRAP"));
+}
+
+const char *profile_chosen(const struct program *program, char current[PROFILE_NAME_BYTES])
 {
     if (program->profile != NULL || program->connection.bootstrap != NULL) {
         return program->profile;
     }
-    if (variable("WEIR_PROFILE") != NULL || variable("WEIR_BOOTSTRAP") != NULL) {
+    if (variable("WEIR_PROFILE") != NULL) {
         return variable("WEIR_PROFILE");
     }
-    return profile_current(current) ? current : NULL;
+    return profile_current(current) &&
+                   (variable("WEIR_BOOTSTRAP") == NULL || completes_variables(current))
+               ? current
+               : NULL;
 }
 
 static char applied_name[PROFILE_NAME_BYTES];
+static bool is_signed_in;
+
+bool profile_is_signed_in(void)
+{
+    return is_signed_in;
+}
 
 const char *profile_applied(void)
 {
@@ -137,12 +173,12 @@ enum status profile_apply(const struct program *program, struct error *error)
 {
     static bool is_applied;
     char current[PROFILE_NAME_BYTES];
-    const char *name = is_applied ? NULL : chosen_profile(program, current);
+    const char *name = is_applied ? NULL : profile_chosen(program, current);
     is_applied = true;
     if (name == NULL) {
         return STATUS_OK;
     }
-    AUTO(text_file_free) char *text = read_profile(name, error);
+    AUTO(text_file_free) char *text = profile_read(name, error);
     if (text == NULL) {
         return error->status;
     }
@@ -158,6 +194,10 @@ enum status profile_apply(const struct program *program, struct error *error)
     bool has_identity = program->connection.cert_file != NULL ||
                         (other == NULL &&
                          (variable("WEIR_CERT") != NULL || variable("WEIR_ACCESS_KEY_ID") != NULL));
+    is_signed_in = !has_identity && login_is_in(text);
+    if (is_signed_in && login_renew(name, &text, error) != STATUS_OK) {
+        return error->status;
+    }
     for (size_t i = 0; i < SETTINGS; i++) {
         struct bytes value = text_file_value(text, "", settings[i].key);
         bool is_skipped = value.size == 0 || (has_identity && i >= CERT && i <= SESSION_TOKEN);
@@ -279,10 +319,14 @@ int run_profile_create(struct program *program, const char *const *words)
 static void add_row(const char *name, bool is_used, struct json *json, struct table *table)
 {
     struct error error;
-    AUTO(text_file_free) char *text = read_profile(name, &error);
+    AUTO(text_file_free) char *text = profile_read(name, &error);
     struct bytes bootstrap = text_file_value(text, "", settings[BOOTSTRAP].key),
                  identity = text_file_value(text, "", settings[ACCESS_KEY_ID].key);
     identity = identity.size > 0 ? identity : text_file_value(text, "", settings[CERT].key);
+    if (login_is_in(text)) {
+        identity =
+            identity.size > 0 ? text_file_value(text, "", "issuer") : bytes_of_string("signed out");
+    }
     json_object_begin(json, NULL);
     json_string(json, "name", name);
     json_bool(json, "in_use", is_used);
@@ -304,12 +348,12 @@ int run_profile_list(struct program *program, const char *const *words)
     (void)words;
     char path[PATH_MAX], current[PROFILE_NAME_BYTES];
     struct dirent **entries = NULL;
-    config_path("profiles", "", path);
+    profile_config_path("profiles", "", path);
     int count = scandir(path, &entries, NULL, alphasort);
     if (count < 0 && errno != ENOENT) {
         return program_fail(program, WEIR_IO, "%s: %s", path, strerror(errno));
     }
-    const char *used = chosen_profile(program, current);
+    const char *used = profile_chosen(program, current);
     struct json json = {0};
     struct table table;
     table_init(&table, headings, sizeof(headings) / sizeof(*headings));
@@ -331,7 +375,7 @@ int run_profile_list(struct program *program, const char *const *words)
 NODISCARD static enum status forget_current(struct error *error)
 {
     char path[PATH_MAX];
-    config_path("", CURRENT_FILE, path);
+    profile_config_path("", CURRENT_FILE, path);
     return unlink(path) == 0 || errno == ENOENT
                ? STATUS_OK
                : error_set(error, STATUS_IO, "%s: %s", path, strerror(errno));
@@ -340,13 +384,11 @@ NODISCARD static enum status forget_current(struct error *error)
 int run_profile_use(struct program *program, const char *const *words)
 {
     struct error error;
-    char path[PATH_MAX];
     if (strcmp(words[0], "none") == 0) {
         return finish_change(program, words[0], forget_current(&error), &error);
     }
-    AUTO(text_file_free) char *text = read_profile(words[0], &error);
-    config_path("", CURRENT_FILE, path);
-    if (text == NULL || write_file(path, words[0], &error) != STATUS_OK) {
+    AUTO(text_file_free) char *text = profile_read(words[0], &error);
+    if (text == NULL || profile_choose(words[0], &error) != STATUS_OK) {
         return finish(program, error.status, &error);
     }
     if (variable("WEIR_BOOTSTRAP") != NULL || variable("WEIR_PROFILE") != NULL) {
@@ -372,8 +414,8 @@ static int print_variables(const struct program *program, const char *text)
 int run_profile_env(struct program *program, const char *const *words)
 {
     struct error error;
-    AUTO(text_file_free) char *text = read_profile(words[0], &error);
-    if (text == NULL) {
+    AUTO(text_file_free) char *text = profile_read(words[0], &error);
+    if (text == NULL || (login_is_in(text) && login_renew(words[0], &text, &error) != STATUS_OK)) {
         return finish(program, error.status, &error);
     }
     if (program->json) {

@@ -14,6 +14,7 @@
 #include "apps/cli/common/place.h"
 #include "apps/cli/common/profile.h"
 #include "apps/cli/common/usage.h"
+#include "apps/cli/login/login.h"
 #include "base/build.h"
 #include "base/check.h"
 #include "base/clock.h"
@@ -408,7 +409,7 @@ enum weir_status program_connect(const struct program *program, struct weir_clie
     struct error bad;
     if (profile_apply(program, &bad) != STATUS_OK) {
         (void)snprintf(error->text, sizeof(error->text), "%s", bad.text);
-        return error->status = WEIR_INVALID;
+        return error->status = profile_is_signed_in() ? (enum weir_status)bad.status : WEIR_INVALID;
     }
     for (size_t i = 0; i < SETTINGS; i++) {
         const char *value = all[i].given != NULL ? all[i].given : getenv(all[i].variable);
@@ -462,12 +463,16 @@ static int run(struct program *program, const struct command *command)
     if (!command->offline && program_connect(program, &program->client, &error) != WEIR_OK) {
         return program_error(program, &error);
     }
+    struct login_keeper *keeper = program->client != NULL && profile_is_signed_in()
+                                      ? login_keeper_start(profile_applied(), program->client)
+                                      : NULL;
     const char *const *words = program->args.words + own;
     int code =
         confirm_command(program, command, words) ? command->run(program, words) : EXIT_CODE_FAILED;
     if (code == EXIT_CODE_NOT_FOUND && strncmp(command->arguments, "STREAM", 6) == 0) {
         suggest_stream(program, program->args.words[own]);
     }
+    login_keeper_stop(keeper);
     if (program->client != NULL) {
         weir_client_close(program->client);
     }

@@ -1,10 +1,9 @@
 /* Signing in through an OpenID Connect provider. The console only obtains the ID token: the controllers
  * verify it, and the role's trust policy decides. */
-#include <weir/rights.h>
-
 #include "apps/console/api/shared.h"
 #include "apps/console/core/provider.h"
 #include "base/minmax.h"
+#include "client/admin/token.h"
 #include "lib/aws/protocol.h"
 #include "lib/oidc/jwt.h"
 
@@ -70,9 +69,56 @@ void handle_sso_begin(struct call *call)
 
 struct person {
     const char *token;
+    const char *access_token;  /* with which the controller asks UserInfo by itself; or NULL */
     const struct node *groups; /* may be NULL */
+    const char *remark;        /* for a refusal: why UserInfo has given no groups; or "" */
     char name[SSO_NAME_BYTES];
 };
+
+/* The controllers write the audit log, and believe only a token. So the console presents the token for
+ * a role that cannot exist, and they record its refusal with the person's subject and address. */
+static void audit_refusal(struct call *call, const struct person *person)
+{
+    const struct weir_web_identity_request request = {
+        .role_arn = call_format(call, "arn:aws:iam::%s:role/*", call->collector->account),
+        .session_name = person->name,
+        .token = person->token,
+        .source_address = call->source};
+    struct weir_rights_answer *answer = NULL;
+    struct weir_error unused;
+    if (weir_assume_role_with_web_identity(call->collector->options.client, &request, ASSUME_MS,
+                                           &answer, &unused) == WEIR_OK) {
+        weir_rights_answer_free(answer);
+    }
+}
+
+static bool roles_need_groups(const struct sso_roles *roles)
+{
+    for (size_t i = 0; i < roles->count; i++) {
+        if (roles->list[i].group.size > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* In the code flow, a provider may give the claims of scopes only at UserInfo (OpenID Connect Core,
+ * 5.4). If that fails, the person can still get a role that is listed for everybody. */
+static void ask_for_groups(struct call *call, const struct provider_endpoints *endpoints,
+                           const char *access_token, const struct node *claims,
+                           struct person *person)
+{
+    const char *why = "UserInfo has none either";
+    const struct node *info =
+        provider_user_info(call, endpoints, access_token, jwt_text(claims, "sub"), &why);
+    person->groups = node_get(info, call->console->config.oidc_groups_claim);
+    if (person->groups == NULL) {
+        person->remark = call_format(call, ", and %s", why);
+    }
+    if (node_get(info, "email") != NULL && node_get(claims, "email_verified") == NULL) {
+        sso_session_name(info, person->name);
+    }
+}
 
 static bool identify_person(struct call *call, struct person *out)
 {
@@ -91,8 +137,10 @@ static bool identify_person(struct call *call, struct person *out)
     query_put(call, &form, "code", params_bytes(&call->params, "code"));
     put_callback(call, &form);
     query_put(call, &form, "code_verifier", bytes_of_string(flow.verifier));
-    out->token =
-        provider_discover(call, &endpoints) ? provider_redeem(call, &endpoints, &form) : NULL;
+    const char *access_token = "";
+    if (provider_discover(call, &endpoints)) {
+        out->token = provider_redeem(call, &endpoints, &form, &access_token);
+    }
     if (out->token == NULL) {
         return false;
     }
@@ -101,25 +149,34 @@ static bool identify_person(struct call *call, struct person *out)
             ? error.text
             : sso_claims_mismatch(jwt.claims, config->oidc_issuer, config->oidc_client_id, &flow);
     if (why != NULL) {
+        audit_refusal(call, out);
         call_fail(call, FAULT_UNAUTHENTICATED, "the provider's ID token was rejected: %s", why);
         return false;
     }
     out->groups = node_get(jwt.claims, config->oidc_groups_claim);
     sso_session_name(jwt.claims, out->name);
-    return true;
+    if (node_get(jwt.claims, "groups") == NULL && endpoints.user_info[0] != '\0') {
+        out->access_token = access_token; /* trust policies do not believe the console */
+    }
+    if (out->groups == NULL && roles_need_groups(&call->console->sso_roles)) {
+        ask_for_groups(call, &endpoints, access_token, jwt.claims, out);
+    }
+    return call->fault == FAULT_NONE;
 }
 
 /* The answer's JSON, also of a refusal. */
-static const struct node *present_token(struct call *call,
-                                        const struct weir_web_identity_request *request)
+static const struct node *present_token(struct call *call, const struct sso_request *request)
 {
+    AUTO(buf_release) struct buf form = {0};
     struct weir_rights_answer *answer = NULL;
     const struct node *root = NULL;
     struct error error;
-    if (call_ok(call, weir_assume_role_with_web_identity(call->collector->options.client, request,
-                                                         ASSUME_MS, &answer, &call->error)) &&
-        node_parse(&call->arena, bytes_of_string(call_format(call, "%s", answer->json)),
-                   ANSWER_DEPTH, &root, &error) != STATUS_OK) {
+    if (sso_request_write(request, &form) != STATUS_OK) {
+        call_fail(call, FAULT_UNAVAILABLE, "out of memory");
+    } else if (call_ok(call, admin_present_token(call->collector->options.client, buf_bytes(&form),
+                                                 call->source, ASSUME_MS, &answer, &call->error)) &&
+               node_parse(&call->arena, bytes_of_string(call_format(call, "%s", answer->json)),
+                          ANSWER_DEPTH, &root, &error) != STATUS_OK) {
         call_fail(call, FAULT_FAILED, "the controller's response cannot be parsed");
     }
     weir_rights_answer_free(answer);
@@ -131,11 +188,11 @@ static const struct node *try_role(struct call *call, const struct person *perso
                                    uint64_t *out_expires_ms)
 {
     uint64_t life_ms = call->console->config.session_life_ms;
-    struct weir_web_identity_request request = {
-        .role_arn = role_arn(call, call->collector->account, role),
+    const struct sso_request request = {
+        .role = role_arn(call, call->collector->account, role),
         .session_name = person->name,
         .token = person->token,
-        .source_address = call->source,
+        .access_token = person->access_token,
         .duration_s = (uint32_t)min_u64(ROLE_S_MAX, max_u64(HOUR_S, life_ms / 1000))};
     const struct node *answer = present_token(call, &request);
     const struct node *given = node_get(answer, "Credentials");
@@ -173,7 +230,11 @@ static void refuse_person(struct call *call, const struct person *person, const 
             ? call_format(call, "these roles do not trust you, or do not exist: %s", tried)
         : others[0] != '\0' ? call_format(call, "you can choose only among these roles: %s", others)
                             : "oidc-roles has no role for your groups";
-    call_fail(call, FAULT_DENIED, "you signed in as %s, but %s. %s", person->name, why, groups);
+    if (tried[0] == '\0') {
+        audit_refusal(call, person);
+    }
+    call_fail(call, FAULT_DENIED, "you signed in as %s, but %s. %s%s", person->name, why, groups,
+              person->remark);
 }
 
 /* "team/writer" is chosen by that, by "writer" or by its ARN. */
@@ -190,7 +251,7 @@ const struct node *sso_credentials(struct call *call, uint64_t *out_expires_ms)
 {
     const struct sso_roles *roles = &call->console->sso_roles;
     const char *tried = "", *others = "";
-    struct person person;
+    struct person person = {.remark = "", .name = "unknown"};
     if (!require_provider(call) || !call_require_controller(call) ||
         !identify_person(call, &person)) {
         return NULL;

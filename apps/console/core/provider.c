@@ -5,6 +5,7 @@
 #include "apps/console/request/sso.h"
 #include "base/url.h"
 #include "lib/objects/trust.h"
+#include "lib/oidc/jwt.h"
 
 /* Half of the threads for sign-ins stay free for keys while the provider hangs. */
 enum { REQUESTS_MAX = 16, REQUEST_MS = 8000, REPLY_BYTES_MAX = 256 * 1024, REPLY_DEPTH = 16 };
@@ -13,6 +14,8 @@ struct provider_request {
     const char *url;
     const char *form;            /* NULL: GET */
     const char *user, *password; /* NULL: no Basic authentication */
+    const char *bearer;          /* an access token; or NULL */
+    bool is_optional;            /* if the provider cannot be reached, only `why` says so */
     long status;
     struct buf reply;
     char why[CURL_ERROR_SIZE];
@@ -43,6 +46,10 @@ static CURLcode perform(const struct console_config *config, struct provider_req
         (void)curl_easy_setopt(curl, CURLOPT_WRITEDATA, &request->reply);
         (void)curl_easy_setopt(curl, CURLOPT_USERNAME, request->user);
         (void)curl_easy_setopt(curl, CURLOPT_PASSWORD, request->password);
+        if (request->bearer != NULL) {
+            (void)curl_easy_setopt(curl, CURLOPT_HTTPAUTH, CURLAUTH_BEARER);
+            (void)curl_easy_setopt(curl, CURLOPT_XOAUTH2_BEARER, request->bearer);
+        }
         if (request->form != NULL) {
             (void)curl_easy_setopt(curl, CURLOPT_POSTFIELDS, request->form);
         }
@@ -65,15 +72,17 @@ static const struct node *ask_provider(struct call *call, struct provider_reques
     }
     CURLcode code = perform(&call->console->config, request);
     call->console->provider_requests--;
-    if (code != CURLE_OK) {
+    const struct bytes body = arena_copy(&call->arena, buf_bytes(&request->reply));
+    if (code != CURLE_OK && request->is_optional) {
+        request->status = 0;
+    } else if (code != CURLE_OK) {
         call_fail(call, FAULT_FAILED, "the console cannot reach the provider at %s: %s%s",
                   request->url, request->why[0] != '\0' ? request->why : curl_easy_strerror(code),
                   code == CURLE_PEER_FAILED_VERIFICATION ? ". A private CA belongs in oidc-ca-file"
                                                          : "");
-    } else if (node_parse(
-                   &call->arena,
-                   arena_copy(&call->arena, bytes_of(request->reply.data, request->reply.size)),
-                   REPLY_DEPTH, &root, &error) != STATUS_OK) {
+    } else if (request->bearer != NULL) {
+        root = jwt_read_user_info(body, &call->arena);
+    } else if (node_parse(&call->arena, body, REPLY_DEPTH, &root, &error) != STATUS_OK) {
         root = NULL;
     }
     buf_release(&request->reply);
@@ -99,6 +108,7 @@ bool provider_discover(struct call *call, struct provider_endpoints *out)
     *out = (struct provider_endpoints){
         .authorization = reply_text(call, reply, "authorization_endpoint"),
         .token = reply_text(call, reply, "token_endpoint"),
+        .user_info = reply_text(call, reply, "userinfo_endpoint"),
         .takes_basic = sso_claim_has(methods, bytes_of_string("client_secret_basic")) ||
                        !sso_claim_has(methods, bytes_of_string("client_secret_post"))};
     if (request.status != 200 || named[0] == '\0') {
@@ -149,7 +159,7 @@ static const char *form_encoded(struct call *call, const char *text)
 }
 
 const char *provider_redeem(struct call *call, const struct provider_endpoints *endpoints,
-                            const struct buf *form)
+                            const struct buf *form, const char **out_access_token)
 {
     char plain[PROVIDER_SECRET_BYTES];
     struct error error;
@@ -171,6 +181,7 @@ const char *provider_redeem(struct call *call, const struct provider_endpoints *
     const struct node *reply = call->fault == FAULT_NONE ? ask_provider(call, &request) : NULL;
     const char *token = reply_text(call, reply, "id_token"),
                *code = reply_text(call, reply, "error");
+    *out_access_token = call_copy(call, jwt_text(reply, "access_token"));
     const char *description = reply_text(call, reply, "error_description");
     if (request.status != 200) {
         call_fail(
@@ -184,4 +195,27 @@ const char *provider_redeem(struct call *call, const struct provider_endpoints *
                   "the provider gave no ID token: allow the client the scope openid");
     }
     return call->fault == FAULT_NONE ? token : NULL;
+}
+
+const struct node *provider_user_info(struct call *call, const struct provider_endpoints *endpoints,
+                                      const char *access_token, struct bytes subject,
+                                      const char **out_why)
+{
+    struct provider_request request = {
+        .url = endpoints->user_info, .bearer = access_token, .is_optional = true};
+    if (request.url[0] == '\0' || access_token[0] == '\0') {
+        *out_why = "the provider offers no UserInfo";
+        return NULL;
+    }
+    const struct node *reply = ask_provider(call, &request);
+    if (request.status == 0) {
+        *out_why = call_format(call, "UserInfo cannot be reached: %s", request.why);
+    } else if (request.status != 200) {
+        *out_why = call_format(call, "UserInfo answers with HTTP %ld", request.status);
+    } else if (!sso_claim_has(node_get(reply, "sub"), subject)) {
+        *out_why = "UserInfo's answer is not about the token's subject";
+    } else {
+        return reply;
+    }
+    return NULL;
 }

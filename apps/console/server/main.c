@@ -47,7 +47,7 @@ static const struct config_key keys[] = {
     KEY("oidc-roles", CONFIG_STRING, oidc_roles, "",
         "GROUP=ROLE or ROLE, separated by commas; a person gets the first that trusts them"),
     KEY("oidc-groups-claim", CONFIG_STRING, oidc_groups_claim, "groups",
-        "claim of the ID token that lists a person's groups"),
+        "claim of the ID token or UserInfo that lists a person's groups"),
     KEY("oidc-scopes", CONFIG_STRING, oidc_scopes, "openid profile email",
         "scopes to ask the provider for, separated by spaces"),
     KEY("oidc-sign-out-url", CONFIG_STRING, oidc_sign_out_url, "",

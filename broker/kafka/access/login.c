@@ -33,6 +33,7 @@ struct check {
     enum status status; /* INVALID with `error`; UNAVAILABLE: it cannot be told yet */
     struct api_error error;
     bool is_mismatch; /* the key is unknown, or the secret wrong */
+    bool is_audited;  /* the controllers have recorded the refusal */
     struct bytes claimed_key;
     struct sigv4_result signer;
     uint64_t expires_ms; /* in cluster time; 0: never */
@@ -56,7 +57,7 @@ static enum kafka_error begin_login(struct kafka_request *r)
     struct caller *caller = caller_of(r->connection);
     const char *mechanism = r->in.sasl_handshake.mechanism;
     bool is_scram = strcmp(mechanism, SCRAM) == 0, is_msk = strcmp(mechanism, MSK) == 0;
-    /* As in Kafka, only a session that ends can be renewed, and only by a signed URL. */
+    /* As in Kafka, only a session that ends can be renewed, and only by a token. */
     bool is_renewal = caller->phase == LOGIN_DONE && caller->identity.until_ms != UINT64_MAX;
     if (caller->phase != LOGIN_NONE && !is_renewal) {
         return KAFKA_ILLEGAL_SASL_STATE;
@@ -153,8 +154,9 @@ static void check_token(struct kafka_request *r, struct check *c)
     if (is_msk ? sasl_msk_url(message, &c->arena, &url) != STATUS_OK
                : !sasl_read_bearer(message, &bearer) ||
                      sasl_token_url(bearer.token, &c->arena, &url) != STATUS_OK) {
-        refuse(c, EXCEPTION_INCOMPLETE_SIGNATURE,
-               "The message has no token of AWS's signers for MSK.");
+        refuse(
+            c, EXCEPTION_INCOMPLETE_SIGNATURE,
+            "The message has no token of AWS's signers for MSK, and none of an OpenID Connect provider.");
         return;
     }
     const struct sigv4_rules rules = {.region = gateway_region(k->options.gateway),
@@ -182,6 +184,32 @@ static void check_token(struct kafka_request *r, struct check *c)
     }
 }
 
+/* The session is checked like one that a client brings, since each later request does that too. */
+static void check_web_session(struct kafka_request *r, struct check *c)
+{
+    const struct web_session *session = r->state;
+    char date[SIGV4_DATE_BYTES];
+    uint8_t key[SIGV4_KEY_BYTES];
+    if (session->status == STATUS_DENIED) {
+        c->is_audited = true;
+        refuse(c, EXCEPTION_UNRECOGNIZED_CLIENT, session->refusal);
+        return;
+    }
+    if (!session->may_act) {
+        refuse(c, EXCEPTION_INVALID_SIGNATURE, "The authorization ID is not the token's subject.");
+        return;
+    }
+    (void)snprintf(c->signer.access_key, sizeof(c->signer.access_key), "%s", session->access_key);
+    c->claimed_key = bytes_of_string(c->signer.access_key);
+    c->signer.token = session->token;
+    c->expires_ms = min_u64(session->expires_ms, credentials_end_ms(session->token, &c->arena));
+    sigv4_date(gateway_wall_ms(r->kafka->options.gateway), date);
+    enum sigv4_key found = find_signing_key(c->signer.access_key, date, session->token, key,
+                                            c->signer.principal, r->kafka);
+    explicit_bzero(key, sizeof(key));
+    c->status = found == SIGV4_KEY_FOUND ? STATUS_OK : STATUS_UNAVAILABLE;
+}
+
 /* ---- the end of a login ---- */
 
 /* Clients retry after a closed connection, but not after an error. */
@@ -202,8 +230,10 @@ static void respond_and_close(struct kafka_request *r)
 static void fail(struct kafka_request *r, const struct check *c)
 {
     struct kafka_sasl_authenticate_response *out = &r->out.sasl_authenticate;
-    rights_note_unverified(r->kafka->broker->rights, caller_origin(r), SIGNING_KAFKA_NAME,
-                           c->claimed_key, exception_name(c->error.exception), c->error.text);
+    if (!c->is_audited) {
+        rights_note_unverified(r->kafka->broker->rights, caller_origin(r), SIGNING_KAFKA_NAME,
+                               c->claimed_key, exception_name(c->error.exception), c->error.text);
+    }
     const struct bytes text =
         c->is_mismatch
             ? bytes_of_string(INVALID_CREDENTIALS)
@@ -269,7 +299,11 @@ static void check_credentials(struct kafka_request *r)
 {
     const struct caller *caller = caller_of(r->connection);
     AUTO(check_release) struct check c = {.arena.limit = CHECK_BYTES_MAX};
-    (caller->phase == LOGIN_SCRAM_FINAL ? check_proof : check_token)(r, &c);
+    if (r->state != NULL) {
+        check_web_session(r, &c);
+    } else {
+        (caller->phase == LOGIN_SCRAM_FINAL ? check_proof : check_token)(r, &c);
+    }
     if (c.status == STATUS_OK && !keeps_caller(caller, &c)) {
         refuse(&c, EXCEPTION_INVALID_SIGNATURE, "A connection cannot change its user or role.");
     }
@@ -283,6 +317,29 @@ static void check_credentials(struct kafka_request *r)
         give_up(r, c.status == STATUS_UNAVAILABLE
                        ? "the login cannot be checked until the controllers have answered"
                        : status_text(c.status));
+    }
+}
+
+static void on_web_session(struct kafka_request *r)
+{
+    const struct web_session *session = r->state;
+    if (r->connection->is_closed || session->status == STATUS_UNAVAILABLE) {
+        give_up(r,
+                "the token cannot be checked until the controllers and its provider have answered");
+    } else {
+        check_credentials(r);
+    }
+}
+
+/* A provider's token has dots, which the base64 of MSK's tokens never has. */
+static void check_bearer(struct kafka_request *r)
+{
+    struct sasl_bearer bearer;
+    if (!sasl_read_bearer(r->in.sasl_authenticate.auth_bytes, &bearer) ||
+        memchr(bearer.token.data, '.', bearer.token.size) == NULL) {
+        check_credentials(r);
+    } else if (!web_token_exchange(r, &bearer, on_web_session)) {
+        give_up(r, "too many tokens are being checked");
     }
 }
 
@@ -316,8 +373,10 @@ void login_authenticate(struct kafka_request *r)
     case LOGIN_SCRAM_FIRST:
         challenge(r);
         break;
-    case LOGIN_SCRAM_FINAL:
     case LOGIN_TOKEN:
+        check_bearer(r);
+        break;
+    case LOGIN_SCRAM_FINAL:
     case LOGIN_MSK:
         check_credentials(r);
         break;

@@ -21,7 +21,8 @@ struct allowance {
 
 /* A loop's state. */
 struct access_loop {
-    uint64_t changes; /* of the metadata and the rights */
+    uint64_t changes;   /* of the metadata and the rights */
+    uint32_t exchanges; /* of web_token.c, that the controllers have yet to answer */
 };
 
 /* Who has logged in. */
@@ -70,6 +71,19 @@ struct rights_request caller_origin(const struct kafka_request *r);
 /* login.c */
 void login_handshake(struct kafka_request *r);
 void login_authenticate(struct kafka_request *r);
+
+/* web_token.c: what the controllers have made of a provider's token. It is in the request's arena. */
+struct web_session {
+    enum status status; /* OK; DENIED with `refusal`; UNAVAILABLE */
+    const char *access_key, *refusal;
+    struct bytes token;  /* of the role's session */
+    uint64_t expires_ms; /* of the provider's token */
+    bool may_act;        /* the message has no authorization ID, or the token's subject */
+};
+/* Calls `done`, perhaps before it returns, with a struct web_session in r->state. False, without
+ * `done`: too many tokens are being checked, or out of memory. */
+bool web_token_exchange(struct kafka_request *r, const struct sasl_bearer *bearer,
+                        kafka_step *done);
 
 /* guard.c */
 bool guard_may_respond(const struct kafka_request *r);

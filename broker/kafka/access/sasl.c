@@ -159,14 +159,19 @@ static bool read_token(struct bytes value, struct bytes *out)
 
 bool sasl_read_bearer(struct bytes message, struct sasl_bearer *out)
 {
-    out->token = (struct bytes){0};
+    out->token = out->role = (struct bytes){0};
     if (!take_gs2_header(&message, &out->acts_as) || !skip(&message, "\1")) {
         return false;
     }
     while (!skip(&message, "\1")) { /* pairs other than "auth" are extensions */
         struct bytes pair = take_until(&message, BEARER_SEPARATOR);
-        if (!skip(&message, "\1") ||
-            (skip(&pair, "auth=") && (out->token.size > 0 || !read_token(pair, &out->token)))) {
+        if (!skip(&message, "\1")) {
+            return false;
+        }
+        if (skip(&pair, "role=")) {
+            out->role = pair;
+        } else if (skip(&pair, "auth=") &&
+                   (out->token.size > 0 || !read_token(pair, &out->token))) {
             return false;
         }
     }

@@ -45,6 +45,7 @@ NODISCARD enum status sasl_end_scram(const struct scram_exchange *exchange,
 struct sasl_bearer {
     struct bytes acts_as; /* the authorization ID; may be empty */
     struct bytes token;
+    struct bytes role; /* the extension "role=...", for a provider's token; may be empty */
 };
 NODISCARD bool sasl_read_bearer(struct bytes message, struct sasl_bearer *out);
 

@@ -3,8 +3,10 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/check.h"
 #include "base/minmax.h"
 #include "controller/gateway/iam/internal.h"
+#include "lib/oidc/flow.h"
 
 enum {
     DURATION_MIN = 900,
@@ -14,6 +16,8 @@ enum {
     NAME_SHORTEST = 2,
     NAME_LONGEST = 64,
     SESSION_TAGS_MAX = 50,
+    SESSION_FACTS = 5,
+    TOKEN_FACTS_MAX = 64 + NODE_MEMBERS_MAX, /* the supported keys, and all claims */
 };
 
 /* As RoleSessionName and SourceIdentity are written. */
@@ -142,11 +146,31 @@ static bool read_session(struct iam_call *call, Weir__RoleSession *out)
     return read_transitive_keys(call, out) && inherit(call, out);
 }
 
-/* Whether the caller may, and the role lets them. What is there and what is not look alike. */
-static bool may(struct iam_call *call, enum access_rule rule, const Weir__RightsRow *role,
-                const Weir__RoleSession *session, const struct iam_web_token *token)
+static const char *asked_arn(struct iam_call *call)
 {
-    struct iam_fact facts[5 + IAM_WEB_TOKEN_FACTS];
+    const char *arn = parameter(call, "RoleArn");
+    return arn[0] != '\0' ? arn : path_arn(call, ROLE, "/", parameter(call, "RoleName"));
+}
+
+/* A token must be admitted both with and without the facts that are in doubt. Only the decision that
+ * counts goes to the audit log. */
+static bool admits_token(struct iam_call *call, enum access_rule rule,
+                         const struct iam_web_token *token)
+{
+    bool is_probe = call->by.is_probe;
+    call->by.is_probe = true;
+    if (call_is_allowed(call, rule)) {
+        call->by.fact_count -= token->fact_count - token->sure_count;
+    }
+    call->by.is_probe = is_probe;
+    return call_is_allowed(call, rule);
+}
+
+/* Whether the caller may, and the role lets them. */
+static bool is_admitted(struct iam_call *call, enum access_rule rule, const Weir__RightsRow *role,
+                        const Weir__RoleSession *session, const struct iam_web_token *token)
+{
+    struct iam_fact facts[SESSION_FACTS + TOKEN_FACTS_MAX];
     struct bytes transitive[SESSION_TAGS_MAX], seconds = form_get(call->form, "DurationSeconds");
     for (size_t i = 0; i < session->n_transitive; i++) {
         transitive[i] = bytes_of_string(session->transitive[i]);
@@ -155,7 +179,7 @@ static bool may(struct iam_call *call, enum access_rule rule, const Weir__Rights
     struct bytes name = bytes_of_string(session->name), source = bytes_of_string(session->source),
                  external = form_get(call->form, "ExternalId");
     call->by.action = access_action(rule);
-    call->by.resource = parameter(call, "RoleArn");
+    call->by.resource = role != NULL ? row_arn(call, role) : asked_arn(call);
     call->by.parameters = arena_format(call->arena, "{\"RoleSessionName\":\"%s\"}", session->name);
     call->by.trust = role == NULL ? NULL : role->trust;
     call->by.resource_tags = role == NULL ? NULL : role->tags;
@@ -169,14 +193,22 @@ static bool may(struct iam_call *call, enum access_rule rule, const Weir__Rights
     facts[3] = (struct iam_fact){
         IAM_TRANSITIVE_TAG_KEYS, {0}, transitive, (uint32_t)session->n_transitive};
     facts[4] = (struct iam_fact){IAM_DURATION_SECONDS, {0}, &seconds, 1};
-    call->by.fact_count = 5;
-    for (size_t i = 0; token != NULL && i < IAM_WEB_TOKEN_FACTS; i++) {
+    call->by.fact_count = SESSION_FACTS;
+    CHECK(token == NULL || token->fact_count <= TOKEN_FACTS_MAX);
+    for (size_t i = 0; token != NULL && i < token->fact_count; i++) {
         facts[call->by.fact_count++] = token->facts[i];
     }
-    bool is_allowed = call_is_allowed(call, rule);
+    bool is_allowed = token != NULL ? admits_token(call, rule, token) : call_is_allowed(call, rule);
     call->by.facts = NULL;
     call->by.fact_count = 0;
-    if (role != NULL && role->trust[0] != '\0' && is_allowed) {
+    return role != NULL && role->trust[0] != '\0' && is_allowed;
+}
+
+/* The same with a refusal, in which what is there and what is not look alike. */
+static bool may(struct iam_call *call, enum access_rule rule, const Weir__RightsRow *role,
+                const Weir__RoleSession *session, const struct iam_web_token *token)
+{
+    if (is_admitted(call, rule, role, session, token)) {
         return true;
     }
     if (token != NULL) {
@@ -219,20 +251,49 @@ static bool read_seconds(struct iam_call *call, const Weir__RightsRow *role, uin
     return true;
 }
 
+/* The only role that admits the token; NULL if none does. False: several do. */
+static bool find_only_role(struct iam_call *call, const struct iam_web_token *token,
+                           const Weir__RoleSession *session, const Weir__RightsRow **out)
+{
+    const Weir__RightsRow *role, *second = NULL;
+    call->by.is_probe = true;
+    for (size_t i = 0; second == NULL && (role = rights_at(call->rights, ROLE, i)) != NULL; i++) {
+        if (strstr(role->trust, "Federated") != NULL &&
+            is_admitted(call, ACCESS_sts_AssumeRoleWithWebIdentity, role, session, token)) {
+            *(*out == NULL ? out : &second) = role;
+        }
+    }
+    call->by.is_probe = false;
+    return second == NULL ||
+           refuse(call, 400, "ValidationError",
+                  "Several roles admit the token, such as %s and %s: name one of them.",
+                  (*out)->name, second->name);
+}
+
+/* *out stays NULL if there is none. Only a token can come with a RoleName. False: refused. */
+static bool find_role(struct iam_call *call, const struct iam_web_token *token,
+                      const Weir__RoleSession *session, const Weir__RightsRow **out)
+{
+    const char *arn = parameter(call, "RoleArn");
+    bool is_by_name = token != NULL && arn[0] == '\0';
+    const char *name = is_by_name ? parameter(call, "RoleName") : role_name(call, arn);
+    if (is_by_name && strcmp(name, SSO_ONLY_ROLE) == 0) {
+        return find_only_role(call, token, session, out);
+    }
+    const Weir__RightsRow *role = name == NULL ? NULL : rights_find(call->rights, ROLE, name);
+    bool has_other_path = role != NULL && !is_by_name && strcmp(arn, row_arn(call, role)) != 0;
+    *out = has_other_path ? NULL : role;
+    return true;
+}
+
 static void assume(struct iam_call *call, const struct iam_web_token *token, Weir__RoleSession *out)
 {
     enum access_rule rule =
         token != NULL ? ACCESS_sts_AssumeRoleWithWebIdentity : ACCESS_sts_AssumeRole;
-    const char *arn = parameter(call, "RoleArn");
-    const char *name = role_name(call, arn);
+    const Weir__RightsRow *role = NULL;
     uint64_t seconds;
-    if (!read_session(call, out)) {
+    if (!read_session(call, out) || !find_role(call, token, out, &role)) {
         return;
-    }
-    const Weir__RightsRow *role =
-        name == NULL ? NULL : rights_find(call->rights, WEIR__RIGHTS_ROW__KIND__ROLE, name);
-    if (role != NULL && strcmp(arn, row_arn(call, role)) != 0) {
-        role = NULL; /* of another path */
     }
     if (!may(call, rule, role, out, token) || role == NULL ||
         (out->n_tags > 0 && !may(call, ACCESS_sts_TagSession, role, out, token)) ||

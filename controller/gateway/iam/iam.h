@@ -71,13 +71,16 @@ struct iam_call {
  * to make. */
 void iam_assume_role(struct iam_call *call, Weir__RoleSession *out);
 
-enum { IAM_WEB_TOKEN_FACTS = 6 };
-
 struct iam_web_token {
     struct jwt jwt;
     const Weir__RightsRow *provider; /* that it claims to be from */
     const char *audience;
-    struct iam_fact facts[IAM_WEB_TOKEN_FACTS];
+    const struct node *user_info; /* of its subject; or NULL */
+    bool lacks_user_info;         /* it was asked in vain, so the groups are unknown */
+    /* The first `sure_count` are the supported keys. The rest are the other claims and an unverified
+     * address, which can refuse the token, but never admit it. */
+    struct iam_fact *facts;
+    size_t sure_count, fact_count;
 };
 
 /* AssumeRoleWithWebIdentity has two steps. The first reads the token and finds its provider; false:
@@ -86,6 +89,11 @@ struct iam_web_token {
 bool iam_read_web_token(struct iam_call *call, struct iam_web_token *out);
 void iam_assume_role_by_token(struct iam_call *call, struct iam_web_token *token,
                               Weir__RoleSession *out);
+
+/* Between the two steps. A token may lack the groups that its provider gives at UserInfo: this returns
+ * the access token with which to ask for them, or NULL. `response` is NULL if none has come. */
+const char *iam_token_for_user_info(struct iam_call *call, const struct iam_web_token *token);
+void iam_take_user_info(struct iam_call *call, struct iam_web_token *token, const char *response);
 
 /* Whether the parameters of another operation of STS are valid and among `known`, a list with spaces
  * between. If not, `call` has the refusal. */

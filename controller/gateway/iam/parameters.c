@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "controller/gateway/iam/internal.h"
+#include "lib/iam/claims.h"
 
 enum { PAGE_MAX = 1000, PAGE_DEFAULT = 100 };
 
@@ -69,6 +70,20 @@ bool number_parameter(struct iam_call *call, const char *name, uint64_t min, uin
     return true;
 }
 
+NODISCARD static enum status check_trust(const struct iam_policy *policy, struct error *error)
+{
+    struct bytes key = iam_unsupported_claim(policy);
+    if (iam_flaw(policy) != NULL) {
+        return error_set(error, STATUS_INVALID, "%s", iam_flaw(policy));
+    }
+    return key.size == 0
+               ? STATUS_OK
+               : error_set(
+                     error, STATUS_INVALID,
+                     "the condition key %.*s is not supported: a trust policy can test groups, and the claims for which AWS has a key",
+                     (int)key.size, (const char *)key.data);
+}
+
 bool read_document(struct iam_call *call, const char *name, enum iam_kind kind, const char **out)
 {
     struct iam_policy *policy = NULL;
@@ -76,9 +91,8 @@ bool read_document(struct iam_call *call, const char *name, enum iam_kind kind, 
     *out = parameter(call, name);
     enum status status = iam_compile(bytes_of_string(*out), kind, &policy, &error);
     /* Release 1.1 accepted any condition on a web identity. Without providers that does no harm. */
-    if (status == STATUS_OK && kind == IAM_TRUST && iam_flaw(policy) != NULL &&
-        rights_count(call->rights, PROVIDER) > 0) {
-        status = error_set(&error, STATUS_INVALID, "%s", iam_flaw(policy));
+    if (status == STATUS_OK && kind == IAM_TRUST && rights_count(call->rights, PROVIDER) > 0) {
+        status = check_trust(policy, &error);
     }
     iam_policy_free(policy);
     return status == STATUS_OK || refuse(call, 400, "MalformedPolicyDocument", "%s", error.text);

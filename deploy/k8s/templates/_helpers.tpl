@@ -180,6 +180,11 @@
   {{- if and ($root.Values.kafka).enabled (eq $object.metadata.name "broker") }}
     {{- include "weir.kafkaListeners" (list $root.Values.kafka $container) }}
   {{- end }}
+  {{- if and ($root.Values.proxy).url (has $object.metadata.name (list "controller" "console")) }}
+    {{- $variables := list (dict "name" "https_proxy" "value" $root.Values.proxy.url) }}
+    {{- with $root.Values.proxy.noProxy }}{{ $variables = append $variables (dict "name" "no_proxy" "value" (join "," .)) }}{{ end }}
+    {{- include "weir.upsert" (list $container "env" $variables) }}
+  {{- end }}
   {{- with $values.oidc }}{{ include "weir.oidc" (list . $pod.spec) }}{{ end }}
   {{- with $values.priceList }}{{ include "weir.prices" (list . $pod) }}{{ end }}
   {{- if ($values.ingress).enabled }}

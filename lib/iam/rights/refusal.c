@@ -19,6 +19,8 @@ static void say_why(const struct rights_request *request, const struct iam_decis
         (void)snprintf(out, size, "with an explicit deny in %s", sources[decision->source]);
     } else if (decision->why == IAM_UNJUDGED || decision->why == IAM_INCOMPLETE) {
         (void)snprintf(out, size, "because one of the policies cannot be judged");
+    } else if (request->caller.kind == RIGHTS_WEB_IDENTITY) {
+        (void)snprintf(out, size, "because no such role admits the token");
     } else {
         (void)snprintf(out, size, "because no %s allows the %s action", missing[decision->source],
                        request->action);
@@ -35,7 +37,9 @@ void rights_refusal(const struct rights_request *request, const struct iam_decis
                         "User: %s is not authorized to perform: %s on resource: %.600s %s", arn,
                         request->action, request->resource, why);
     bool is_of_key = decision->source == IAM_OF_RESOURCE && request->trust == NULL;
-    if (decision->why == IAM_MISSING && !is_of_key && size > 0 && size < RIGHTS_TEXT_BYTES) {
+    bool is_of_token = request->caller.kind == RIGHTS_WEB_IDENTITY;
+    if (decision->why == IAM_MISSING && !is_of_key && !is_of_token && size > 0 &&
+        size < RIGHTS_TEXT_BYTES) {
         (void)snprintf(out + size, RIGHTS_TEXT_BYTES - (size_t)size,
                        ". This statement would: {\"Effect\": \"Allow\", %s\"Action\": \"%s\", "
                        "\"Resource\": \"%.600s\"}",

@@ -50,6 +50,9 @@ TEST(any_person_gets_a_valid_session_name)
         {"{\"sub\": \"1\", \"email\": \"j\\u00f6rg@example.org\"}", "j-rg@example.org"},
         {"{\"sub\": \"1\", \"email\": \"\", \"preferred_username\": \"Ann\\nLee\"}", "Ann-Lee"},
         {"{\"sub\": \"1\", \"email\": null}", "1-"},
+        {"{\"email\": \"a@b\", \"email_verified\": false, \"preferred_username\": \"ann\"}", "ann"},
+        {"{\"sub\": \"12\", \"email\": \"a@b\", \"email_verified\": \"false\", \"preferred_username\": \"a@b\"}",
+         "12"},
         {"{\"sub\": \"auth0|0123456789012345678901234567890123456789012345678901234567890\"}",
          "auth0-0123456789012345678901234567890123456789012345678901234567"},
     };
