@@ -100,8 +100,8 @@ const char *handover_failure_text(enum handover_failure failure)
     case HANDOVER_STANDBY_LOST:
         return "the standby is not ready any more: see weirctl site status";
     case HANDOVER_WORKERS_BUSY:
-        return "a delivery or a subscriber has not finished its request within 60 s: pause that "
-               "delivery first";
+        return "a delivery has not finished its request or invocation within 60 s: pause it, and "
+               "switch when it has stopped";
     case HANDOVER_SHARDS_UNSETTLED:
         return "a shard has had no leader, or was being split or merged, for 60 s: see weirctl health";
     case HANDOVER_LEADER_LOST:

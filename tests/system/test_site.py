@@ -175,7 +175,9 @@ def assert_refuses_all(old, admin, topic):
         with pytest.raises((ClientError, BotoCoreError)):
             call()
     assert admin.dynamodb.scan(TableName="leases")["Count"] == 0
-    with Kafka.of(cluster, admin.key) as kafka:
+    with Kafka(cluster.env["KAFKA_BOOTSTRAP"], cluster.env["AWS_CA_BUNDLE"], admin.key) as kafka:
+        with pytest.raises(OSError):  # so that clients try the other site
+            kafka.connect()
         errors, producer = [], confluent_kafka.Producer(kafka.librdkafka({"message.timeout.ms": 3000}))
         producer.produce("events", b"stray", on_delivery=lambda error, _: errors.append(error))
         producer.flush(20)

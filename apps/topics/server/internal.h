@@ -72,6 +72,7 @@ struct topics {
     struct list slices;
     /* For a planned switch it sends no more, awaits the responses, and then leaves its slices. */
     enum { TOPICS_RUNNING, TOPICS_FINISHING, TOPICS_LEAVING } pause;
+    uint64_t leave_ms; /* FINISHING ends by then */
     struct fanout_limits limits;
     struct topics_stats stats;
     uint64_t sources, loads;

@@ -6,6 +6,7 @@
 #include "proto/schema/site_rules.h"
 
 enum { TICK_MS = 200, LINES_PER_SECOND = 50, KIB = 1024 };
+enum { FINISHING_MS = 20000 }; /* a subscriber that hangs does not prevent a switch */
 
 enum { UNORDERED_OPEN = 128, SPANS_SHARE = 8, SPANS_MIN = 64, SPANS_MAX = 65536, STORED_SHARE = 8 };
 
@@ -65,9 +66,12 @@ static void follow_handover(struct topics *topics)
     const struct push_stats push = push_stats(topics->push);
     if (topics->pause == TOPICS_RUNNING) {
         topics->pause = is_switching ? TOPICS_FINISHING : TOPICS_RUNNING;
+        topics->leave_ms = net_now_ms(topics->loop) + FINISHING_MS;
     } else if (topics->pause == TOPICS_FINISHING) {
         bool is_quiet = push.active == 0 && push.waiting == 0 && push.signing == 0;
-        topics->pause = is_quiet || !is_switching ? TOPICS_LEAVING : TOPICS_FINISHING;
+        topics->pause = is_quiet || !is_switching || net_now_ms(topics->loop) >= topics->leave_ms
+                            ? TOPICS_LEAVING
+                            : TOPICS_FINISHING;
     } else if (!is_switching && has_left_slices(topics)) {
         topics->pause = TOPICS_RUNNING;
     }

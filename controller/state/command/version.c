@@ -81,6 +81,7 @@ static const struct since {
     {&weir__archive_settings__descriptor, 2081 /* allows_clear */, 8},
     {&weir__archive_control__descriptor, 2080 /* ends_all */, 8},
     {&weir__archive_change__descriptor, 2080 /* is_floor */, 8},
+    {&weir__archive_change__descriptor, 2290 /* has_siblings */, 8},
     {&weir__cmd_archive__descriptor, 2080 /* covered */, 8},
     {&weir__command__descriptor, WEIR__COMMAND__KIND_LOW_DISKS, 5},
     {&weir__command__descriptor, WEIR__COMMAND__KIND_RESEAL, 5},

@@ -34,6 +34,11 @@ void http_respond(struct http_request *request, uint16_t status, const struct ht
     buf_release(body);
 }
 
+void http_request_warn(struct http_request *request)
+{
+    (void)request;
+}
+
 enum status http_request_verified(struct http_request *request, const char *principal)
 {
     (void)request;

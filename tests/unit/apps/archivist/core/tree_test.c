@@ -351,6 +351,35 @@ TEST(a_head_keeps_one_batch_of_each_recent_producer)
     buf_release(&head.producers);
 }
 
+static void note_unnamed(struct archive_head *head, uint64_t number)
+{
+    uint8_t batch[PIECE_BYTES];
+    struct batch_header h;
+    batch_make_seal(&(struct batch_slot){.append_ms = 1, .epoch = 1}, batch, &h);
+    h.producer_id = number;
+    batch_header_encode(&h, batch);
+    assert_int_equal(archive_head_note(head, &h, batch), STATUS_OK);
+}
+
+TEST(producers_without_a_name_never_displace_a_named_one)
+{
+    struct archive_head head = {0};
+    note_producer(&head, 1, 1);
+    note_unnamed(&head, 5000);
+    expect_producers(&head, 1, 1);
+    head.notes_unnamed = true;
+    for (uint64_t number = 5000; number < 5000 + 2 * ARCHIVE_PRODUCERS_MAX; number++) {
+        note_unnamed(&head, number);
+    }
+    expect_producers(&head, ARCHIVE_PRODUCERS_MAX, 1);
+    for (uint64_t number = 2; number <= ARCHIVE_PRODUCERS_MAX; number++) {
+        note_producer(&head, number, 1);
+    }
+    note_unnamed(&head, 5000);
+    expect_producers(&head, ARCHIVE_PRODUCERS_MAX, 1);
+    buf_release(&head.producers);
+}
+
 TEST(a_head_keeps_the_newest_floor_for_ever)
 {
     const struct batch_slot slot = {.base_offset = 9,

@@ -30,6 +30,11 @@ const struct http_header *http_header_find(const struct http_request *request, c
     return NULL;
 }
 
+void http_request_warn(struct http_request *request)
+{
+    (void)request;
+}
+
 enum status http_request_verified(struct http_request *request, const char *principal)
 {
     (void)request;
