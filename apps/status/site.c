@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "apps/status/rules.h"
+#include "apps/status/standby.h"
 #include "base/date.h"
 #include "client/admin/whole.h"
 #include "proto/schema/site_rules.h"
@@ -65,29 +66,26 @@ static Weir__Site__Fence site_fence_of(const Weir__ArchiveStatus *status)
     return status->site != NULL ? status->site->fence : SITE_FENCE(OPEN);
 }
 
-static bool site_is_unconfirmed(const Weir__ArchiveStatus *status)
-{
-    const Weir__Site *site = status->site;
-    if (site != NULL && site->line != 0) {
-        return site->is_restored && site->stage != SITE_STAGE(FINAL);
-    }
-    return status->settings != NULL && status->settings->is_from_archive &&
-           status->settings->n_old_lines > 0 && !status->settings->owns_old_lines;
-}
-
 const char *site_role_name(const Weir__ArchiveStatus *status)
 {
     Weir__Site__Fence fence = site_fence_of(status);
-    return fence == SITE_FENCE(REPLACED)   ? "replaced"
-           : fence == SITE_FENCE(STARTING) ? "starting"
-           : fence != SITE_FENCE(OPEN)     ? "behind"
-           : site_is_unconfirmed(status)   ? "restored"
-                                           : "primary";
+    if (status->own_report != NULL) {
+        return standby_role_name(status->own_report);
+    }
+    return fence == SITE_FENCE(REPLACED)                         ? "replaced"
+           : fence == SITE_FENCE(STARTING)                       ? "starting"
+           : fence != SITE_FENCE(OPEN)                           ? "behind"
+           : site_is_unconfirmed(status->site, status->settings) ? "restored"
+                                                                 : "primary";
 }
 
 void site_role_text(const Weir__ArchiveStatus *status, char out[SITE_TEXT_BYTES])
 {
     const char *text = site_fence_text(site_fence_of(status));
+    if (status->own_report != NULL) {
+        standby_state_text(status, status->own_report, out);
+        return;
+    }
     if (site_fence_of(status) == SITE_FENCE(REPLACED)) {
         char when[DATE_ISO_BYTES];
         date_write(when, sizeof(when), DATE_ISO, status->site->replaced_ms);
@@ -96,7 +94,7 @@ void site_role_text(const Weir__ArchiveStatus *status, char out[SITE_TEXT_BYTES]
                        status->site->replaced_by, when);
         return;
     }
-    if (text == NULL && !site_is_unconfirmed(status)) {
+    if (text == NULL && !site_is_unconfirmed(status->site, status->settings)) {
         text = status->site != NULL && status->site->stage == SITE_STAGE(FINAL)
                    ? "its adoption is final, and the old cluster stops if it returns"
                    : "no restored cluster is known to have replaced it";
@@ -140,6 +138,7 @@ static void site_write_holdings(const char *key, const Weir__Holdings *holdings,
 void site_write(const Weir__ArchiveStatus *status, struct json *json)
 {
     json_string(json, "role", site_role_name(status));
+    standby_write(status, json);
     json_number(json, "max_behind_ms",
                 status->settings != NULL ? status->settings->max_behind_ms : 0);
     site_write_holdings("unprotected", status->unprotected, json);
@@ -174,7 +173,7 @@ static void judge_fence(struct judge *judge, const Weir__ArchiveStatus *status)
         judge_add(judge, ABOUT(CODE(site_starting), "cluster", "", "weirctl archive status"),
                   OUTAGE, "start a weir-archivist, or wait: this takes at most 30 s",
                   "writes are refused: %s", site_fence_text(fence));
-    } else if (fence != SITE_FENCE(OPEN)) {
+    } else if (fence == SITE_FENCE(BEHIND)) {
         judge_duration(status->settings->max_behind_ms, text);
         judge_add(
             judge, ABOUT(CODE(site_too_far_behind), "cluster", "", "weirctl archive status"),
@@ -187,6 +186,7 @@ static void judge_fence(struct judge *judge, const Weir__ArchiveStatus *status)
 void judge_site(struct judge *judge, const Weir__ArchiveStatus *status)
 {
     char text[SITE_TEXT_BYTES];
+    judge_standbys(judge, status);
     if (status->settings == NULL) {
         return;
     }
@@ -247,7 +247,8 @@ void judge_without_site_effects(struct judge *judge)
 {
     bool is_replaced = judge_has(judge, CODE(site_replaced), "");
     bool is_fenced = is_replaced || judge_has(judge, CODE(site_starting), "") ||
-                     judge_has(judge, CODE(site_too_far_behind), "");
+                     judge_has(judge, CODE(site_too_far_behind), "") ||
+                     judge_has(judge, CODE(site_in_drill), "");
     if (!is_fenced && !judge_has(judge, CODE(restore_watching), "")) {
         return;
     }

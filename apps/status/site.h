@@ -13,7 +13,8 @@ enum { SITE_TEXT_BYTES = 320 };
 void site_holdings_text(const Weir__Holdings *holdings, char out[SITE_TEXT_BYTES]);
 /* The same of what a restore would bring back empty. `archive` is a result of weir_archive_status(). */
 void site_unprotected_text(const struct weir_archive *archive, char out[SITE_TEXT_BYTES]);
-/* "primary", "restored" until its adoption is final, "starting", "behind" or "replaced". */
+/* "primary", "restored" until its adoption is final, "starting", "behind", "replaced", or that of a
+ * standby. */
 const char *site_role_name(const Weir__ArchiveStatus *status);
 /* A sentence about the same. */
 void site_role_text(const Weir__ArchiveStatus *status, char out[SITE_TEXT_BYTES]);

@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/trace.h"
 #include "client/handle/handle.h"
+#include "lib/process/start_over.h"
 
 enum { EXIT_RESTART = 75, LOG_EVERY_MS = 10000 };
 
@@ -25,6 +26,10 @@ static bool admits(const char *controller, const Weir__Standing *standing)
 {
     struct origin offered = origin_from_message(standing->origin);
     (void)pthread_mutex_lock(&lock);
+    if (origin_given_up(known, standing->given_up, standing->n_given_up) != NULL) {
+        trace(TRACE_WARNING, "worker", "the site has started over, and so does this worker");
+        process_start_again();
+    }
     bool is_restoring = offered.restore == ORIGIN_RESTORING || standing->is_unconfirmed;
     bool fits = !is_restoring && origin_accepts(known, offered);
     if (!fits && !is_restoring && standing->is_recorded && standing->is_in_use &&

@@ -6,7 +6,10 @@
 
 #include "base/random.h"
 #include "base/tick.h"
+#include "base/trace.h"
 #include "broker/server/server_internal.h"
+#include "broker/storage/disks/given_up.h"
+#include "lib/process/start_over.h"
 
 enum {
     POLL_MS = 200,
@@ -198,6 +201,18 @@ static void on_refused(void *context, const struct error *why)
     stop(context, why->status, "the controllers refuse this broker", why->text);
 }
 
+static void on_given_up(void *context, bool keeps_data)
+{
+    struct server *s = context;
+    struct error error;
+    if (disks_give_up(s->disks, keeps_data, &error) != STATUS_OK) {
+        stop(s, STATUS_IO, "the site has started over, but this broker cannot", error.text);
+        return;
+    }
+    trace(TRACE_WARNING, "site", "the site has started over, and so does this broker");
+    process_start_again();
+}
+
 static void judge_again(struct server_loop *l, void *context)
 {
     (void)context;
@@ -233,6 +248,7 @@ enum status control_open(struct server *s, struct error *error)
         .before_beat = before_beat,
         .registered = on_registered,
         .refused = on_refused,
+        .given_up = on_given_up,
     };
     random_fill(options.process, sizeof(options.process));
     enum status status = controllers_open(&options, config->controllers, &s->controllers, error);

@@ -329,6 +329,9 @@ static bool allows_request(const struct judge *j, struct session_call *call)
 bool judge_call(const struct judge *j, struct session_call *call)
 {
     const struct access_method method = access_method(call->method);
+    if (call->caller.role == RPC_ROLE_USER && site_is_standby(route_settings(j->route))) {
+        return reject(call, STATUS_UNAVAILABLE, site_refusal(route_settings(j->route)));
+    }
     switch (method.check) {
     case ACCESS_PUBLIC:
         return true;

@@ -176,3 +176,6 @@ NODISCARD enum status archive_adoption_check(const struct controller *c, bool ac
                                              struct error *error);
 /* A40: the adoption is to stop the other restored clusters that are seen to run. */
 void archive_override_others(struct controller *c);
+/* Whether the target can hold an archive. OK if there is no such target. */
+NODISCARD enum status archive_check_target(struct controller *c, const char *name,
+                                           const char *bucket, struct error *error);

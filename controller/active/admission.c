@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/random.h"
-#include "controller/active/duty.h"
+#include "controller/active/standby.h"
 #include "lib/identity/identity.h"
 #include "proto/schema/command_version.h"
 
@@ -34,7 +34,9 @@ static uint64_t tick(struct controller *c)
     if (watch_settings(c->watch)->origin != NULL) {
         return 0;
     }
-    propose(c, 0);
+    if (!standby_is_to_be_founded(c)) {
+        propose(c, 0);
+    }
     return controller_now(c) + RECORD_EVERY_MS;
 }
 
@@ -137,6 +139,24 @@ static const char *reject_foreign(struct controller *c, struct session_call *cal
     return "origin";
 }
 
+/* True: its site has left the broker's metadata behind, and the broker is told to start over. */
+static bool rejects_given_up(const struct controller *c, struct session_call *call,
+                             const Weir__RegisterBroker *in)
+{
+    const Weir__Site *site = watch_settings(c->watch)->site;
+    const Weir__GivenUp *given_up =
+        site == NULL || site->home == NULL || in->seen == NULL
+            ? NULL
+            : origin_given_up(origin_from_message(in->seen->origin), site->home->given_up,
+                              site->home->n_given_up);
+    if (given_up != NULL) {
+        session_reply_error(call, STATUS_BUSY, given_up->keeps_data ? "given-up-keep" : "given-up",
+                            "the site has started over: broker-%u needs empty directories",
+                            in->broker);
+    }
+    return given_up != NULL;
+}
+
 /* ---- a second process ---- */
 
 /* A new active controller has no sessions yet, and keeps the place for the machine that had it. */
@@ -189,8 +209,12 @@ bool admission_rejects(struct controller *c, struct session_call *call,
     if (!c->active || in->disk.len != DB_DISK_ID_BYTES || in->address == NULL) {
         return false; /* the command fails */
     }
-    if (db_is_to_be_renewed(c->db) && watch_settings(c->watch)->origin != NULL) {
+    if ((db_is_to_be_renewed(c->db) && watch_settings(c->watch)->origin != NULL) ||
+        standby_is_to_be_founded(c)) {
         session_reply_error(call, STATUS_BUSY, NULL, "the restore has not been committed yet");
+        return true;
+    }
+    if (rejects_given_up(c, call, in)) {
         return true;
     }
     struct disk_claim claim = {.broker = in->broker, .boot = in->boot};

@@ -11,8 +11,8 @@
 #include "base/idmap.h"
 #include "base/minmax.h"
 #include "base/random.h"
-#include "controller/active/site.h"
 #include "controller/active/stamps.h"
+#include "controller/active/standby.h"
 #include "controller/state/secret/secret.h"
 #include "lib/archive/cut.h"
 #include "lib/archive/wire.h"
@@ -431,6 +431,9 @@ void handle_archive_sync(struct controller *c, struct session_call *call, Weir__
     } else if (!take_sync(c, in)) {
         session_reply_error(call, STATUS_LIMIT, NULL, "an archive has at most %d workers",
                             WORKERS_MAX);
+    } else if (standby_awaits_brokers(c)) {
+        session_reply_error(call, STATUS_UNAVAILABLE, NULL,
+                            "the site has started over, and waits for its brokers");
     } else if (db_is_to_be_renewed(c->db) ||
                (!in->is_leaving && controller_now(c) < own(c)->gathered_ms)) {
         /* A restored state still has the line of the cluster that it was copied from. */

@@ -1,6 +1,7 @@
 /* What only the active controller knows about a recovery from the archive: whether it is needed,
  * what it would lose, and whether another cluster uses the store. */
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "base/array.h"
 #include "base/cleanup.h"
@@ -11,6 +12,37 @@
 #include "controller/active/site.h"
 #include "controller/core/lag/lag.h"
 #include "lib/archive/wire.h"
+#include "lib/delivery/spec/target.h"
+
+/* ---- the store ---- */
+
+enum status archive_check_target(struct controller *c, const char *name, const char *bucket,
+                                 struct error *error)
+{
+    AUTO(buf_release) struct buf body = {0};
+    Weir__Definition *row = db_definition_find(c->db, TARGET_KIND, name);
+    if (row == NULL) {
+        return STATUS_OK;
+    }
+    bool has_body = db_definition_body_get(c->db, row->id, row->version, &body);
+    weir__definition__free_unpacked(row, NULL);
+    AUTO(free_pointer) struct target *target = malloc(sizeof(*target));
+    if (!has_body || target == NULL) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    struct error why;
+    if (target_parse(buf_bytes(&body), target, &why) != STATUS_OK) {
+        return error_set(error, STATUS_INVALID, "target %s is not valid: %s", name, why.text);
+    }
+    if (!target_has_objects(target->type)) {
+        return error_set(error, STATUS_INVALID,
+                         "target %s cannot hold an archive: use an S3 target or a directory", name);
+    }
+    if (target_traits(target)->has_buckets && bucket[0] == '\0') {
+        return error_set(error, STATUS_INVALID, "an archive in S3 needs a bucket: pass --bucket");
+    }
+    return STATUS_OK;
+}
 
 /* ---- adoption ---- */
 

@@ -7,7 +7,7 @@
 #include "base/minmax.h"
 #include "controller/active/archive.h"
 #include "controller/active/flows.h"
-#include "controller/active/site.h"
+#include "controller/active/standby.h"
 #include "lib/archive/wire.h"
 
 enum { PROBLEMS_MAX = 1000 };
@@ -178,6 +178,7 @@ void handle_archive_status(struct controller *c, struct session_call *call, Weir
     if (v.status.settings != NULL && !v.arena.failed) {
         site_describe(c, call, &v.arena, &v.status);
     }
+    standby_describe(c, &v.arena, &v.status);
     if (v.arena.failed) {
         reply_no_memory(call);
         return;

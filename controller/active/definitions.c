@@ -283,6 +283,13 @@ static void send_definitions(struct controller *c, struct session_call *call, st
     reply_message(call, &reply->message.base);
 }
 
+/* A takeover pauses nothing, but its deliveries get their runs only with its generation (A31). */
+static bool awaits_runs(const struct controller *c, const struct session_call *call)
+{
+    return call->caller.role == RPC_ROLE_WORKER && site_is_taking_over(watch_settings(c->watch)) &&
+           archive_settings(c)->generation_line != archive_settings(c)->line;
+}
+
 static void list(struct controller *c, struct session_call *call, const Weir__DefinitionControl *in)
 {
     AUTO(reply_release) struct reply reply = {.message = WEIR__DEFINITION_REPLY__INIT};
@@ -305,7 +312,7 @@ static void list(struct controller *c, struct session_call *call, const Weir__De
            reply.count < LISTED_MAX) {
         Weir__Definition *next = db_definition_next(c->db, row->kind, row->name);
         hide_secrets(row);
-        row->paused |= is_fenced && strcmp(row->kind, SPEC_KIND) == 0;
+        row->paused |= (is_fenced || awaits_runs(c, call)) && strcmp(row->kind, SPEC_KIND) == 0;
         if (definition_is_shown(c, call, row)) {
             good = add_row(c, &reply, row, in->bodies);
         } else {

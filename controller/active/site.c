@@ -136,6 +136,9 @@ static bool site_judge_look(struct controller *c, const Weir__ClaimsLook *look, 
     const Weir__ClusterSettings *settings = watch_settings(c->watch);
     const struct site_watch *w = site_of(c);
     bool is_starting = w->fence == SITE_FENCE(STARTING), has_brokers = site_has_brokers(c);
+    if (w->fence == SITE_FENCE(DRILL)) {
+        return true; /* it acknowledges and deletes nothing anyway */
+    }
     if (look->n_claims > 0 && !site_is_new(settings) && !is_starting && !has_brokers &&
         controller_now(c) < w->began_ms + BROKERS_RETURN_MS) {
         return false; /* it cannot tell yet whether they run */
@@ -295,7 +298,7 @@ static uint64_t site_tick(struct controller *c)
     if (settings->site == NULL) { /* its archive is from an earlier release */
         site_propose_action(c, SITE_ACTION(NONE));
     } else {
-        if (settings->site->fence != SITE_FENCE(SWITCHING)) {
+        if (settings->site->fence != SITE_FENCE(SWITCHING) && !site_is_standby(settings)) {
             site_tend_fence(c);
         }
         site_tend_claim(c, settings->site);
@@ -314,7 +317,8 @@ static void site_follow_fence(struct controller *c)
     w->token = random_u64() | 1;
     w->has_looked = false;
     if (w->fence != SITE_FENCE(OPEN)) {
-        bool is_planned = w->fence == SITE_FENCE(STARTING) || w->fence == SITE_FENCE(SWITCHING);
+        bool is_planned = w->fence == SITE_FENCE(STARTING) || w->fence == SITE_FENCE(SWITCHING) ||
+                          site_is_standby(watch_settings(c->watch));
         trace(is_planned ? TRACE_INFO : TRACE_ERROR, "site", "writes are refused: %s",
               site_fence_text(w->fence));
     }

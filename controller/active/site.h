@@ -26,6 +26,9 @@ void site_propose(struct controller *c, Weir__CmdSite *command);
 
 /* The cluster's own claim as it is uploaded; after a handover, the claim for the standby. NULL: the arena has failed. */
 Weir__FoundClaim *site_write_claim(const struct controller *c, struct arena *arena);
+/* The claim with which a takeover begins. NULL: the arena has failed. */
+Weir__FoundClaim *site_write_first_claim(const struct controller *c, const Weir__SiteStart *start,
+                                         struct arena *arena);
 /* NULL: it is damaged, or no cluster key here confirms it. */
 Weir__ClaimContent *site_read_claim(const struct controller *c, const Weir__FoundClaim *found,
                                     struct arena *arena);

@@ -113,9 +113,9 @@ static ProtobufCBinaryData claim_content(const struct controller *c, struct aren
     return claim_pack(&content.base, arena);
 }
 
-Weir__FoundClaim *site_write_claim(const struct controller *c, struct arena *arena)
+static Weir__FoundClaim *claim_sign(const struct controller *c, struct claim name,
+                                    ProtobufCBinaryData content, struct arena *arena)
 {
-    const Weir__Site *site = watch_settings(c->watch)->site;
     uint8_t tags[SECRET_RING_MAX][SHA256_BYTES];
     ProtobufCBinaryData list[SECRET_RING_MAX];
     Weir__ClaimObject object = WEIR__CLAIM_OBJECT__INIT;
@@ -124,15 +124,10 @@ Weir__FoundClaim *site_write_claim(const struct controller *c, struct arena *are
         return NULL;
     }
     weir__found_claim__init(claim);
-    claim->number = site->number;
-    claim->line = site->line;
-    claim->is_final = site->stage == SITE_STAGE(FINAL);
-    if (site_was_handed_over(watch_settings(c->watch))) {
-        claim->number = max_u64(site->highest_number, site->known_number) + 2;
-        claim->line = site->handover->id;
-        claim->is_final = true;
-    }
-    object.content = claim_content(c, arena);
+    claim->number = name.number;
+    claim->line = name.line;
+    claim->is_final = name.is_final;
+    object.content = content;
     object.tags = list;
     for (size_t i = 0; i < SECRET_RING_MAX && claim_tag(c, i, claim, object.content, tags[i]);
          i++) {
@@ -140,6 +135,31 @@ Weir__FoundClaim *site_write_claim(const struct controller *c, struct arena *are
     }
     claim->body = claim_pack(&object.base, arena);
     return arena->failed ? NULL : claim;
+}
+
+Weir__FoundClaim *site_write_first_claim(const struct controller *c, const Weir__SiteStart *start,
+                                         struct arena *arena)
+{
+    Weir__ClaimContent content = WEIR__CLAIM_CONTENT__INIT;
+    content.time_ms = start->asked_ms;
+    content.lacks_ends = true;
+    return claim_sign(c, (struct claim){start->claim_number, start->line, true},
+                      claim_pack(&content.base, arena), arena);
+}
+
+Weir__FoundClaim *site_write_claim(const struct controller *c, struct arena *arena)
+{
+    const Weir__Site *site = watch_settings(c->watch)->site;
+    if (site_was_handed_over(watch_settings(c->watch))) {
+        uint64_t number = max_u64(site->highest_number, site->known_number) + 2;
+        return claim_sign(c, (struct claim){number, site->handover->id, true},
+                          claim_content(c, arena), arena);
+    }
+    if (site_is_taking_over(watch_settings(c->watch))) {
+        return site_write_first_claim(c, site->began, arena);
+    }
+    return claim_sign(c, (struct claim){site->number, site->line, site->stage == SITE_STAGE(FINAL)},
+                      claim_content(c, arena), arena);
 }
 
 /* ---- reading ---- */

@@ -146,6 +146,11 @@ void handle_site_lost(struct controller *c, struct session_call *call, Weir__Get
                             "with a weir-archivist that reaches the store");
         return;
     }
+    if (watch_settings(c->watch)->site->lacks_ends) {
+        session_reply_error(call, STATUS_UNAVAILABLE, NULL,
+                            "the new primary has not told yet what it has restored");
+        return;
+    }
     if (lost_awaits_reports(c)) {
         session_reply_error(call, STATUS_UNAVAILABLE, NULL,
                             "the brokers have not yet reported where their logs end");

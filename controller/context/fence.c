@@ -49,12 +49,19 @@ static bool passes_fence(Weir__Site__Fence fence, const Weir__Command *command)
     case WEIR__COMMAND__KIND_DEFINITION: /* the store's address or keys may need correcting */
         return strcmp(command->definition->control->definition->kind, TARGET_KIND) == 0;
     case WEIR__COMMAND__KIND_ARCHIVE: /* after a restore of its controllers it needs a line to read */
+        if (fence == SITE_FENCE(STANDBY) || fence == SITE_FENCE(DRILL)) {
+            return command->archive->control == NULL; /* so a drill is never adopted */
+        }
         return fence != SITE_FENCE(REPLACED) || command->archive->line != 0;
     case WEIR__COMMAND__KIND_KEY_CREATE: /* an outage of the store must not keep a leaked key valid */
     case WEIR__COMMAND__KIND_KEY_ENABLE:
     case WEIR__COMMAND__KIND_KEY_DELETE:
-    case WEIR__COMMAND__KIND_RIGHTS:
         return fence == SITE_FENCE(BEHIND);
+    case WEIR__COMMAND__KIND_RIGHTS:
+        return fence == SITE_FENCE(BEHIND) || fence == SITE_FENCE(STANDBY);
+    case WEIR__COMMAND__KIND_BOOTSTRAP: /* as these rights, what every new cluster gives itself */
+    case WEIR__COMMAND__KIND_RING:
+        return fence == SITE_FENCE(STANDBY);
     default:
         return false;
     }

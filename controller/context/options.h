@@ -7,6 +7,7 @@
 #include "controller/core/scaling/scaling.h"
 #include "controller/raft/raft.h"
 
+struct Weir__SiteStart;
 struct config_spec;
 struct controller;
 struct net_loop;
@@ -47,10 +48,12 @@ struct controller_options {
     uint32_t source_connections, source_handshakes; /* of one address; 0: no limit */
     const struct raft_node_server *servers;         /* the initial set, ourselves included */
     uint32_t server_count;
-    bool join;                          /* as in struct raft_node_options */
-    struct raft_node_restored restored; /* ditto */
-    uint64_t rejoin_index;              /* ditto */
-    bool holds_upgrade;                 /* see gate.h */
+    bool join;                           /* as in struct raft_node_options */
+    struct raft_node_restored restored;  /* ditto */
+    uint64_t rejoin_index;               /* ditto */
+    const struct Weir__SiteStart *start; /* borrowed: what `dir` began with, or NULL */
+    const char *site;                    /* borrowed: the setting; may be NULL */
+    bool holds_upgrade;                  /* see gate.h */
     uint32_t beat_every_ms, broker_timeout_ms, session_grace_ms;
     uint32_t lease_term_ms, lease_hand_over_ms, lease_moves;     /* 0: of lease.h */
     uint32_t election_ms, heartbeat_ms;                          /* 0: of raft.h */

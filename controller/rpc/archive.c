@@ -5,38 +5,8 @@
 
 #include "base/cleanup.h"
 #include "controller/rpc/internal.h"
-#include "lib/delivery/spec/target.h"
 #include "lib/iam/rights/resource.h"
 #include "proto/schema/command_version.h"
-
-/* That the target exists is for the command to check. */
-static enum status check_target(struct controller *c, const char *name, const char *bucket,
-                                struct error *error)
-{
-    AUTO(buf_release) struct buf body = {0};
-    Weir__Definition *row = db_definition_find(c->db, TARGET_KIND, name);
-    if (row == NULL) {
-        return STATUS_OK;
-    }
-    bool has_body = db_definition_body_get(c->db, row->id, row->version, &body);
-    weir__definition__free_unpacked(row, NULL);
-    AUTO(free_pointer) struct target *target = malloc(sizeof(*target));
-    if (!has_body || target == NULL) {
-        return error_set(error, STATUS_NO_MEMORY, "out of memory");
-    }
-    struct error why;
-    if (target_parse(buf_bytes(&body), target, &why) != STATUS_OK) {
-        return error_set(error, STATUS_INVALID, "target %s is not valid: %s", name, why.text);
-    }
-    if (!target_has_objects(target->type)) {
-        return error_set(error, STATUS_INVALID,
-                         "target %s cannot hold an archive: use an S3 target or a directory", name);
-    }
-    if (target_traits(target)->has_buckets && bucket[0] == '\0') {
-        return error_set(error, STATUS_INVALID, "an archive in S3 needs a bucket: pass --bucket");
-    }
-    return STATUS_OK;
-}
 
 /* Slashes at the ends do not count. */
 static bool names_other(const char *given, const char *old)
@@ -77,8 +47,9 @@ static enum status check_set(struct controller *c, const Weir__ArchiveSettings *
         return error_set(error, STATUS_UNSUPPORTED,
                          "--all waits for the upgrade to be finished: see weirctl upgrade check");
     }
-    enum status status = check_target(c, in->target[0] != '\0' ? in->target : old->target,
-                                      in->bucket[0] != '\0' ? in->bucket : old->bucket, error);
+    enum status status =
+        archive_check_target(c, in->target[0] != '\0' ? in->target : old->target,
+                             in->bucket[0] != '\0' ? in->bucket : old->bucket, error);
     return status == STATUS_OK ? brokers_check_feature(c, FEATURE_ARCHIVE, "archives", error)
                                : status;
 }

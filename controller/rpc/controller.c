@@ -13,12 +13,14 @@
 #include "controller/gateway/key_pairs.h"
 #include "controller/gateway/verifiers.h"
 #include "controller/rpc/internal.h"
+#include "controller/rpc/site_files.h"
 #include "lib/iam/rights/accounts.h"
 #include "lib/iam/rights/rights.h"
 
 static void turn_fired(struct net_turn *turn)
 {
     struct controller *c = CONTAINER_OF(turn, struct engine, turn)->controller;
+    site_stage_look(c);
     dispatch_deferred(c);
     duties_flush(c);
     if (c->active) {
@@ -163,6 +165,7 @@ static void on_opened(struct session *session)
 {
     struct controller *c = ((struct client *)session_data(session))->controller;
     if (session_peer(session)->role == RPC_ROLE_CONTROLLER && !c->engine->closing) {
+        site_stage_greet(c, session);
         trust_greet(c, session);
     }
     struct client *client = calloc(1, sizeof(*client));
@@ -405,6 +408,7 @@ enum status controller_open(struct controller *c, struct error *error)
     }
     if (status == STATUS_OK) {
         trust_open(c);
+        c->node->site.staged_id = site_files_staged_id(c->options.dir);
         status = open_listener(c, error);
     }
     if (status == STATUS_OK) {
@@ -436,7 +440,7 @@ void controller_close(struct controller *c)
     }
     while (c->node->checkpoint != NULL || c->node->hash_job != NULL ||
            c->node->signing_key_job != NULL || key_pairs_are_busy(c) || verifiers_are_busy(c) ||
-           backup_under_way(c)) {
+           backup_under_way(c) || c->node->site.check != NULL) {
         (void)uv_run(net_loop_uv(c->options.loop), UV_RUN_ONCE);
     }
     c->engine->closing = true;

@@ -52,6 +52,12 @@ struct node {
 
     struct signing_key_job *signing_key_job; /* under way on another thread, or NULL */
 
+    struct site_stage {
+        uint64_t transfer, offset; /* of the state that is arriving */
+        uint64_t staged_id;        /* of the start that this controller is ready for, or 0 */
+        struct site_check *check;  /* under way on another thread, or NULL */
+    } site;
+
     struct agreement agreement; /* on what the state is */
     struct hash_job *hash_job;  /* under way on another thread, or NULL */
     struct net_timer hashes_timer;
@@ -118,6 +124,11 @@ void hashes_send(struct controller *c);
 enum broker_feature { FEATURE_QUEUES /* and topics */, FEATURE_ARCHIVE, FEATURE_KAFKA };
 NODISCARD enum status brokers_check_feature(const struct controller *c, enum broker_feature feature,
                                             const char *what, struct error *error);
+
+/* site_stage.c: the process starts over, and these do not return, if it is ready for a start that the
+ * settings show as decided, or with which another controller has begun. */
+void site_stage_look(struct controller *c);
+void site_stage_greet(struct controller *c, const struct session *session);
 
 /* tables.c */
 void tables_metrics(const struct controller *c, struct metrics *m);

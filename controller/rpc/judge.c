@@ -9,6 +9,7 @@
 #include "controller/rpc/judgment.h"
 #include "lib/iam/rights/parameters.h"
 #include "proto/schema/kafka_groups.h"
+#include "proto/schema/site_rules.h"
 
 /* ---- applications ---- */
 
@@ -326,6 +327,11 @@ bool judge_call(struct controller *c, struct session_call *call, const ProtobufC
     if (call->caller.role == RPC_ROLE_CONSOLE && !may_console_send(call->method, in)) {
         session_reply_error(call, STATUS_DENIED, NULL,
                             "a certificate of the role console only reads status and metrics");
+        return false;
+    }
+    if (call->caller.role == RPC_ROLE_USER && site_is_standby(watch_settings(c->watch))) {
+        session_reply_error(call, STATUS_UNAVAILABLE, NULL, "%s",
+                            site_refusal(watch_settings(c->watch)));
         return false;
     }
     const char *name = guarded_name(call, in);

@@ -11,9 +11,15 @@ static bool has_newer_backup(const Weir__Standing *a, const Weir__Standing *b)
            a->applied > b->applied;
 }
 
+bool standing_has_given_up(const Weir__Standing *a, const Weir__Standing *b)
+{
+    return origin_given_up(origin_from_message(b->origin), a->given_up, a->n_given_up) != NULL;
+}
+
 bool standing_is_foreign(const Weir__Standing *a, const Weir__Standing *b)
 {
-    if (has_newer_backup(a, b) || has_newer_backup(b, a)) {
+    if (has_newer_backup(a, b) || has_newer_backup(b, a) || standing_has_given_up(a, b) ||
+        standing_has_given_up(b, a)) {
         return true;
     }
     if (a->is_recorded && b->is_recorded) {
@@ -39,6 +45,9 @@ bool standing_supersedes(const Weir__Standing *leader, const Weir__Standing *oth
 {
     struct origin ours = origin_from_message(leader->origin);
     struct origin theirs = origin_from_message(other->origin);
+    if (standing_has_given_up(leader, other) || standing_has_given_up(other, leader)) {
+        return standing_has_given_up(leader, other);
+    }
     if (!other->has_brokers) {
         return true;
     }

@@ -5,6 +5,9 @@
 #include "controller/rpc/starts.h"
 #include "proto/schema/common.pb-c.h"
 
+/* Whether the site has started over with a's metadata, and has left b's behind. */
+bool standing_has_given_up(const Weir__Standing *a, const Weir__Standing *b);
+
 /* Whether the logs began with different foundings or restores. Raft cannot reconcile those. */
 bool standing_is_foreign(const Weir__Standing *a, const Weir__Standing *b);
 

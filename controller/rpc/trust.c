@@ -50,6 +50,20 @@ void trust_open(struct controller *c)
     trust->standing.n_boots = trust->standing.n_processes = own.count;
 }
 
+/* Until its first entry, a state from the archive describes the other site. */
+static void describe_site(const struct controller *c, Weir__Standing *out)
+{
+    const Weir__ClusterSettings *settings = watch_settings(c->watch);
+    const Weir__Site *site = db_is_to_be_renewed(c->db) ? NULL : settings->site;
+    const Weir__SiteStart *start = c->options.start;
+    const Weir__SiteHome *home = start != NULL ? start->home : site != NULL ? site->home : NULL;
+    bool has_begun = site != NULL && site->began != NULL;
+    out->start_id = start != NULL ? start->id : has_begun ? site->began->id : 0;
+    out->given_up = home != NULL ? home->given_up : NULL;
+    out->n_given_up = home != NULL ? home->n_given_up : 0;
+    out->is_secondary |= start != NULL && !has_begun && start->kind != START_KIND(TAKEOVER);
+}
+
 Weir__Standing *trust_standing(void *data)
 {
     const struct controller *c = data;
@@ -68,6 +82,9 @@ Weir__Standing *trust_standing(void *data)
             (db_is_to_be_renewed(c->db) && site_handover(settings) != NULL);
         trust->standing.is_unconfirmed = controller_awaits_escrow(c);
         trust->standing.is_in_use = streams > 0 || brokers >= REPLICAS_PER_SHARD;
+        describe_site(c, &trust->standing);
+    } else {
+        trust->standing.n_given_up = 0; /* they were borrowed from the image */
     }
     return &trust->standing;
 }
@@ -109,7 +126,9 @@ static bool must_wait(struct controller *c)
         const struct raft_node_peer peer =
             raft_node_peer(c->engine->raft, c->options.servers[i].id);
         const Weir__Standing *theirs = peer.distrusts_us ? session_standing(peer.session) : NULL;
-        if (peer.distrusts_us && (theirs == NULL || theirs->has_brokers)) {
+        if (peer.distrusts_us &&
+            (theirs == NULL ||
+             (theirs->has_brokers && !standing_has_given_up(trust_standing(c), theirs)))) {
             return true;
         }
     }

@@ -33,6 +33,7 @@ static const struct config_key keys[] = {
     KEY("restore-from-archive", CONFIG_BOOL, restore_from_archive, "false",
         "with restore-file: all brokers are lost too, so restore the shards from the archive; the "
         "same on all controllers"),
+    KEY("site", CONFIG_STRING, site, "", "name of this site, for when it becomes a standby"),
     KEY("listen-host", CONFIG_STRING, listen_host, "0.0.0.0", "address to listen on"),
     KEY("listen-port", CONFIG_PORT, listen_port, "0",
         "port to listen on; 0: the port of this controller in the list of controllers"),

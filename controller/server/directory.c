@@ -206,7 +206,7 @@ enum status server_rejoin_begin(const char *path, uint64_t boot, uint64_t index,
 static bool belongs_to_log(const char *name)
 {
     static const char *const prefixes[] = {"raft.",  "state.db",   "snapshot-", "restored",
-                                           "starts", "own-starts", "stamps"};
+                                           "starts", "own-starts", "stamps",    "site-"};
     for (size_t i = 0; i < sizeof(prefixes) / sizeof(prefixes[0]); i++) {
         if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0) {
             return true;

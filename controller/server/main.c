@@ -13,11 +13,13 @@
 #include "base/descriptors.h"
 #include "base/trace.h"
 #include "controller/rpc/rpc.h"
+#include "controller/rpc/site_files.h"
 #include "controller/server/server.h"
 #include "controller/state/db/db.h"
 #include "controller/state/secret/secret.h"
 #include "lib/process/memory.h"
 #include "proto/net/net.h"
+#include "proto/schema/site_rules.h"
 
 enum { RETIRE_MS = 500, RETIRE_POLL_MS = 5, SIGNALS = 3 };
 
@@ -30,7 +32,8 @@ struct server {
     struct secret_ring *secrets; /* NULL: no cluster key was given */
     struct controller *controller;
     uint64_t boot;
-    uint64_t rejoin_index; /* 0: the directory has never rejoined */
+    Weir__SiteStart *start; /* that the directory began with, or NULL */
+    uint64_t rejoin_index;  /* 0: the directory has never rejoined */
     uv_signal_t signal[SIGNALS];
     struct net_reload reload;
     struct raft_node_restored restored;
@@ -163,7 +166,7 @@ static struct topic_options topic_options_of(const struct server_config *config)
 static void describe_restore_file(const struct server *server, struct controller_options *options)
 {
     struct stat file;
-    if (stat(server->config.restore_file, &file) == 0) {
+    if (server->start == NULL && stat(server->config.restore_file, &file) == 0) {
         options->ignores_restore_file = server->restored.index == 0 && server->rejoin_index == 0;
         options->restore_file_ms = server_file_time_ms(file.st_ctim);
         options->emptied_ms = server_directory_emptied_ms(server->config.data_dir);
@@ -206,7 +209,9 @@ static enum status open_controller(struct server *server, struct error *error)
         .source_handshakes = config->source_handshakes,
         .servers = server->list,
         .server_count = server->list_count,
-        .join = config->join || server->rejoin_index != 0,
+        .join = (config->join && server->start == NULL) || server->rejoin_index != 0,
+        .start = server->start,
+        .site = config->site,
         .holds_upgrade = config->holds_upgrade,
         .rejoin_index = server->rejoin_index,
         .restored = server->restored,
@@ -292,18 +297,40 @@ static enum status prepare(struct server *server, struct error *error)
     return status;
 }
 
+/* A start of the site comes first, since it ends all rejoins of the former log. */
+static enum status open_log(struct server *server, struct error *error)
+{
+    const char *dir = server->config.data_dir;
+    weir__site_start__free_unpacked(server->start, NULL);
+    enum status status = site_files_open(dir, &server->start, error);
+    if (status == STATUS_OK) {
+        status = server_rejoin_finish(dir, &server->boot, &server->rejoin_index, error);
+    }
+    if (status == STATUS_OK && server->rejoin_index != 0) {
+        weir__site_start__free_unpacked(server->start, NULL);
+        server->start = NULL;
+    }
+    if (status == STATUS_OK && server->start != NULL && server->start->kind != START_KIND(FOLLOW)) {
+        char state[PATH_MAX];
+        site_files_state_path(dir, server->start->id, state);
+        status = server_restore_for_site(state, server->start, dir,
+                                         net_tls_identity(server->tls)->cluster, &server->restored,
+                                         error);
+    }
+    return status;
+}
+
 static enum status start(struct server *server, struct error *error)
 {
     const struct server_config *config = &server->config;
     server->restored = (struct raft_node_restored){0};
     server->reload = (struct net_reload){0};
-    enum status status =
-        server_rejoin_finish(config->data_dir, &server->boot, &server->rejoin_index, error);
+    enum status status = open_log(server, error);
     if (status == STATUS_OK && config->restore_file[0] != '\0' && server->rejoin_index != 0) {
         trace(
             TRACE_WARNING, "server",
             "restore-file is ignored: this controller has rejoined a running cluster. To restore, stop all controllers and empty their directories");
-    } else if (status == STATUS_OK && config->restore_file[0] != '\0') {
+    } else if (status == STATUS_OK && config->restore_file[0] != '\0' && server->start == NULL) {
         status =
             server_restore(config->restore_file, config->restore_from_archive, config->data_dir,
                            net_tls_identity(server->tls)->cluster, &server->restored, error);
@@ -373,6 +400,7 @@ int main(int argc, char **argv)
         /* No clean-up: whatever failed to start leaves nothing that needs it. */
         _exit(status == STATUS_CORRUPT ? RAFT_NODE_EXIT_REPLACE : EXIT_FAILURE);
     }
+    weir__site_start__free_unpacked(server.start, NULL);
     net_tls_close(server.tls);
     secret_ring_free(server.secrets);
     server_config_release(&server.config);

@@ -148,9 +148,9 @@ static enum status reject_directory(const char *directory, const struct backup_h
                      directory);
 }
 
-enum status server_restore(const char *file, bool from_archive, const char *directory,
-                           const uint8_t cluster[CLUSTER_ID_BYTES], struct raft_node_restored *out,
-                           struct error *error)
+static enum status restore_with(const char *file, bool from_archive, const Weir__SiteStart *start,
+                                const char *directory, const uint8_t cluster[CLUSTER_ID_BYTES],
+                                struct raft_node_restored *out, struct error *error)
 {
     char log[PATH_MAX], state[PATH_MAX], marker[MARKER_BYTES];
     struct backup_head head = {0};
@@ -189,6 +189,9 @@ enum status server_restore(const char *file, bool from_archive, const char *dire
     if (status == STATUS_OK && from_archive) {
         status = db_renew_from_archive(state, head.cut_ms, error);
     }
+    if (status == STATUS_OK && start != NULL) {
+        status = db_renew_for_site(state, start, error);
+    }
     if (status == STATUS_OK) {
         status = mark(directory, "restored-from", file, error);
     }
@@ -206,4 +209,18 @@ enum status server_restore(const char *file, bool from_archive, const char *dire
               file, (unsigned long long)head.index, (unsigned long long)index);
     }
     return status;
+}
+
+enum status server_restore(const char *file, bool from_archive, const char *directory,
+                           const uint8_t cluster[CLUSTER_ID_BYTES], struct raft_node_restored *out,
+                           struct error *error)
+{
+    return restore_with(file, from_archive, NULL, directory, cluster, out, error);
+}
+
+enum status server_restore_for_site(const char *file, const Weir__SiteStart *start,
+                                    const char *directory, const uint8_t cluster[CLUSTER_ID_BYTES],
+                                    struct raft_node_restored *out, struct error *error)
+{
+    return restore_with(file, true, start, directory, cluster, out, error);
 }

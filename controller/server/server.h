@@ -17,7 +17,7 @@ struct server_config {
     char *data_dir, *controllers, *listen_host, *endpoints;
     uint16_t listen_port;
     char *ca_file, *cert_file, *key_file;
-    char *restore_file;
+    char *restore_file, *site;
     bool restore_from_archive, join, holds_upgrade;
     uint64_t certificate_check_ms;
     char *cluster_key_file, *account_id, *region;
@@ -112,6 +112,13 @@ NODISCARD enum status server_rejoin_finish(const char *path, uint64_t *boot, uin
 NODISCARD enum status server_restore(const char *file, bool from_archive, const char *directory,
                                      const uint8_t cluster[CLUSTER_ID_BYTES],
                                      struct raft_node_restored *out, struct error *error);
+
+/* The same from the archive, for a standby's takeover or drill. */
+struct Weir__SiteStart;
+NODISCARD enum status server_restore_for_site(const char *file, const struct Weir__SiteStart *start,
+                                              const char *directory,
+                                              const uint8_t cluster[CLUSTER_ID_BYTES],
+                                              struct raft_node_restored *out, struct error *error);
 
 /* When the directory was last changed before a controller first used it, in Unix time. 0: unknown. */
 uint64_t server_directory_emptied_ms(const char *path);

@@ -71,6 +71,33 @@ static inline bool site_has_claimed(const Weir__ClusterSettings *settings)
     return settings->site != NULL && settings->site->stage == SITE_STAGE(FINAL);
 }
 
+/* The start can no longer be cancelled: it is decided, or its claim may be in the store. `next` may be NULL. */
+static inline bool site_start_is_binding(const Weir__SiteStart *next)
+{
+    return next != NULL &&
+           (next->step == START_STEP(DECIDED) ||
+            (next->kind == START_KIND(TAKEOVER) && next->step != START_STEP(ASKED)));
+}
+
+/* It has taken over, and has not yet made the claim that says where its shards have resumed. */
+static inline bool site_is_taking_over(const Weir__ClusterSettings *settings)
+{
+    const Weir__Site *site = settings->site;
+    return site != NULL && site->began != NULL && site->began->kind == START_KIND(TAKEOVER) &&
+           site->stage == SITE_STAGE(FINAL) && site->number == site->began->claim_number &&
+           site->fence != SITE_FENCE(REPLACED) && settings->archive != NULL;
+}
+
+/* It was restored as a whole, and has not replaced the original: it may be a drill. Both may be NULL. */
+static inline bool site_is_unconfirmed(const Weir__Site *site, const Weir__ArchiveSettings *archive)
+{
+    if (site != NULL && site->line != 0) {
+        return site->is_restored && site->stage != SITE_STAGE(FINAL);
+    }
+    return archive != NULL && archive->is_from_archive && archive->n_old_lines > 0 &&
+           !archive->owns_old_lines;
+}
+
 /* ---- a planned switch (lib/archive/handover.h). `settings` may be NULL ---- */
 
 /* NULL: none is under way or done. */

@@ -89,6 +89,7 @@ struct search {
     struct founds lines;  /* the newest state of each */
     struct founds states; /* of the last line that had any, the newest first */
     size_t prefix_bytes;
+    bool is_quiet; /* a standby repeats the search, and tells nobody of what it has passed over */
     struct json json;
     struct error error;
 };
@@ -345,8 +346,10 @@ static const struct found *fetch(struct search *s, const char *name, struct buf 
         if (status != STATUS_CORRUPT && status != STATUS_NOT_FOUND) {
             return status == STATUS_OK ? state : NULL;
         }
-        (void)fprintf(stderr, "%s is damaged or gone%s\n", state->key,
-                      name[0] == '\0' ? ": trying an older state" : "");
+        if (!s->is_quiet) {
+            (void)fprintf(stderr, "%s is damaged or gone%s\n", state->key,
+                          name[0] == '\0' ? ": trying an older state" : "");
+        }
         (void)error_set(&s->error, status, "the store has no whole state%s",
                         name[0] == '\0' ? "" : " of that name");
     }
@@ -372,6 +375,9 @@ static enum status rewind_positions(struct search *s, const struct found *ahead,
     AUTO(buf_release) struct buf joined = {0};
     const struct found *consistent = NULL;
     enum status status = fetch_consistent(s, ahead, &consistent, &old);
+    if (status == STATUS_NOT_FOUND && s->is_quiet) {
+        return STATUS_OK;
+    }
     if (status == STATUS_NOT_FOUND) {
         (void)fprintf(stderr,
                       "warning: some shard could not be uploaded before this state or any older "
@@ -385,7 +391,7 @@ static enum status rewind_positions(struct search *s, const struct found *ahead,
                                                 state_file_database(&old), &joined, &s->error)
                                  : status;
     status = status == STATUS_OK ? state_file_rehash(&joined, &s->error) : status;
-    if (status == STATUS_OK) {
+    if (status == STATUS_OK && !s->is_quiet) {
         char when[TIME_BYTES];
         date_write(when, sizeof(when), TIME_FORMAT, archive_name_time(consistent->key));
         (void)fprintf(stderr,
@@ -393,6 +399,8 @@ static enum status rewind_positions(struct search *s, const struct found *ahead,
                       "and SQL go back to their positions of %s\n",
                       when);
         json_string(&s->json, "positions_of", name_of(consistent));
+    }
+    if (status == STATUS_OK) {
         buf_release(body);
         *body = joined;
         joined = (struct buf){0};
@@ -449,6 +457,49 @@ static void describe_cut(struct search *s, const char *cut)
         (void)fprintf(
             stderr, "warning: some shard could not be uploaded up to %s, and ends earlier\n", when);
     }
+}
+
+/* ---- for a standby ---- */
+
+static enum status fetch_of_line(struct search *s, const char *line, const char *name,
+                                 struct fetched_state *out)
+{
+    struct cut_search cut;
+    enum status status = search_line(s, line);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    const struct found *state = fetch(s, name, &out->file);
+    if (state == NULL || (is_ahead(state) && rewind_positions(s, state, &out->file) != STATUS_OK) ||
+        add_cut(s, state, &out->file, &cut) != STATUS_OK) {
+        return s->error.status;
+    }
+    (void)copy_text(out->name, sizeof(out->name), name_of(state));
+    out->safe_ms = archive_name_time(cut.best[0] != '\0' ? cut.best : state->key);
+    return STATUS_OK;
+}
+
+enum status fetch_state_of_line(struct lane *lane, uint64_t line, const char *name,
+                                struct fetched_state *out, struct error *error)
+{
+    char prefix[KEY_BYTES];
+    AUTO(free_pointer) struct search *s = calloc(1, sizeof(*s));
+    if (s == NULL) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    s->is_quiet = true;
+    s->objects = lane->objects;
+    s->target = lane->location.target;
+    memcpy(s->location.bucket, lane->location.bucket, sizeof(s->location.bucket));
+    (void)snprintf(prefix, sizeof(prefix), "%s%016" PRIx64 "/", lane->location.root, line);
+    enum status status = fetch_of_line(s, prefix, name, out);
+    if (status != STATUS_OK) {
+        (void)error_set(error, status, "%s", s->error.text);
+    }
+    founds_release(&s->lines);
+    founds_release(&s->states);
+    explicit_bzero(&s->target, sizeof(s->target));
+    return status;
 }
 
 /* ---- the result ---- */

@@ -133,6 +133,9 @@ static void stop(void *context)
 {
     struct worker *worker = context;
     lane_join(worker->syncing);
+    if (worker->standby != NULL) {
+        lane_join(worker->standby);
+    }
     for (uint32_t i = 0; i < worker->lane_count; i++) {
         lane_join(worker->lanes[i]);
     }

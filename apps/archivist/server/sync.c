@@ -189,8 +189,8 @@ static enum status ask(struct syncing *s, Weir__ArchiveSync *request, struct new
 
 /* ---- the store's location ---- */
 
-static enum status fetch_location(struct worker *worker, const Weir__ArchiveSettings *settings,
-                                  struct location *out, struct error *error)
+enum status sync_fetch_location(struct worker *worker, const Weir__ArchiveSettings *settings,
+                                struct location *out, struct error *error)
 {
     const struct weir_define_options options = {
         .what = WEIR_DEFINE_GET, .definition = {.kind = TARGET_KIND, .name = settings->target}};
@@ -230,7 +230,7 @@ static void learn_location(struct syncing *s, const Weir__ArchiveSyncReply *repl
     AUTO(free_pointer) struct location *location = calloc(1, sizeof(*location));
     struct error error = {0};
     enum status status = location == NULL ? error_set(&error, STATUS_NO_MEMORY, "out of memory")
-                                          : fetch_location(worker, settings, location, &error);
+                                          : sync_fetch_location(worker, settings, location, &error);
     worker_lock(worker);
     if (status == STATUS_OK) {
         if (strcmp(worker->location.target.url, location->target.url) != 0 ||
@@ -510,7 +510,11 @@ void sync_run(struct lane *lane)
         sync_once(&s);
         worker_lock(worker);
         bool has_archive = worker->view.line != 0;
+        bool has_sites = worker->view.has_version_8;
         worker_unlock(worker);
+        if (has_sites && worker->standby == NULL) {
+            worker->standby = lane_start(worker, standby_run);
+        }
         if (has_archive) {
             start_lanes(worker);
         }

@@ -11,6 +11,7 @@
  *     cuts.c     one for cuts
  *     lines.c    one that watches the lines of other clusters
  *     site.c     one that looks for their claims
+ *     standby.c  one for the reports of sites, and for all that a standby does in the store
  *     serve.c    some that answer brokers, and some that fetch ahead for them
  *
  * A lane copies what its job needs under the worker's lock, and runs it without. */
@@ -196,6 +197,7 @@ struct worker {
 
     struct lane *syncing;
     /* The syncing lane's, until it is joined. */
+    struct lane *standby; /* NULL until the cluster has reached version 8 of commands */
     struct lane *lanes[LANES_MAX];
     uint32_t lane_count;
 };
@@ -290,6 +292,10 @@ NODISCARD enum status presence_probe(void *context, const char *resource, struct
 /* ---- sync.c ---- */
 
 void sync_run(struct lane *lane);
+/* Without the lock: asks the controllers for the target of these settings. */
+NODISCARD enum status sync_fetch_location(struct worker *worker,
+                                          const Weir__ArchiveSettings *settings,
+                                          struct location *out, struct error *error);
 /* With the lock: waits for a sync that begins after this call. False: none has succeeded in time. */
 bool sync_await(struct worker *worker, uint64_t timeout_ms);
 
@@ -390,6 +396,20 @@ void serve_prefetch(struct lane *lane);
 
 /* weir-archivist fetch-state. Returns the exit code. */
 int fetch_state_main(int argc, char **argv);
+
+struct fetched_state {
+    struct buf file; /* as that command would write it; the caller's to release */
+    char name[ARCHIVE_NAME_BYTES];
+    uint64_t safe_ms; /* of its cut, or else its own time */
+};
+/* The state of that name in the lane's location, or with "" the line's newest whole one. NOT_FOUND,
+ * CORRUPT: there is none. */
+NODISCARD enum status fetch_state_of_line(struct lane *lane, uint64_t line, const char *name,
+                                          struct fetched_state *out, struct error *error);
+
+/* ---- standby.c ---- */
+
+void standby_run(struct lane *lane);
 
 /* ---- rewind_state.c ---- */
 

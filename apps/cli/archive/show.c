@@ -6,6 +6,7 @@
 
 #include "apps/cli/common/program.h"
 #include "apps/cli/common/text.h"
+#include "apps/cli/site/site.h"
 #include "apps/status/archive.h"
 #include "apps/status/site.h"
 #include "base/minmax.h"
@@ -304,6 +305,8 @@ int archive_show(struct program *program,
         code = program_print_json(program, &json);
     } else if (archive->is_set) {
         code = print(program, archive);
+    } else if (whole_archive_status(archive)->own_report != NULL) {
+        site_print_status(whole_archive_status(archive), archive);
     } else {
         (void)printf("the cluster has no archive; weirctl archive set --target NAME sets one up\n");
     }

@@ -8,6 +8,7 @@
 #include "apps/cli/common/values.h"
 #include "apps/cli/queue/queue.h"
 #include "apps/cli/site/lost_topics.h"
+#include "apps/cli/site/site.h"
 #include "base/array.h"
 #include "base/cleanup.h"
 #include "base/stream_name.h"
@@ -32,6 +33,7 @@ struct lost {
     struct json json;
     uint64_t rows, records, messages;
     bool has_unknown;
+    bool only_counts; /* and fills neither the table nor the JSON */
 };
 
 static void lost_release(struct lost *lost)
@@ -199,6 +201,9 @@ static void lost_add_row(struct lost *lost, const struct lost_row *row)
 {
     lost->rows++;
     lost->has_unknown |= row->count == UINT64_MAX;
+    if (lost->only_counts) {
+        return;
+    }
     if (lost->program->json) {
         json_object_begin(&lost->json, NULL);
         json_string(&lost->json, "kind", row->kind);
@@ -272,16 +277,8 @@ static void lost_add_topics(struct lost *lost)
     }
 }
 
-static int lost_print_list(struct lost *lost)
+static void lost_add_all(struct lost *lost)
 {
-    static const char *const headings[] = {"KIND", "NAME", ">ONLY HERE", "READ WITH"};
-    struct program *program = lost->program;
-    int code = EXIT_CODE_OK;
-    table_init(&lost->table, headings, sizeof(headings) / sizeof(headings[0]));
-    if (program->json) {
-        json_object_begin(&lost->json, NULL);
-        json_array_begin(&lost->json, "lost");
-    }
     for (size_t i = 0; i < lost->first->n_streams; i++) {
         if (!stream_is_internal(lost->first->streams[i]->name)) {
             lost_add_stream(lost, lost->first->streams[i]);
@@ -293,6 +290,19 @@ static int lost_print_list(struct lost *lost)
         }
     }
     lost_add_topics(lost);
+}
+
+static int lost_print_list(struct lost *lost)
+{
+    static const char *const headings[] = {"KIND", "NAME", ">ONLY HERE", "READ WITH"};
+    struct program *program = lost->program;
+    int code = EXIT_CODE_OK;
+    table_init(&lost->table, headings, sizeof(headings) / sizeof(headings[0]));
+    if (program->json) {
+        json_object_begin(&lost->json, NULL);
+        json_array_begin(&lost->json, "lost");
+    }
+    lost_add_all(lost);
     if (program->json) {
         json_array_end(&lost->json);
         json_number(&lost->json, "records", lost->records);
@@ -312,6 +322,26 @@ static int lost_print_list(struct lost *lost)
                               "some shards or queues could not be counted: start all brokers, and "
                               "try again in a few seconds")
                : code;
+}
+
+int site_require_nothing_lost(struct program *program)
+{
+    AUTO(lost_release) struct lost lost = {.program = program, .only_counts = true};
+    if (lost_ask(&lost) == EXIT_CODE_OK) {
+        lost_add_all(&lost);
+    }
+    if (lost.first == NULL || lost.has_unknown) {
+        return program_fail(program, WEIR_UNAVAILABLE,
+                            "what only this site has cannot be counted now: see weirctl site lost, "
+                            "or give it up with --discard");
+    }
+    return lost.rows == 0
+               ? EXIT_CODE_OK
+               : program_fail(program, WEIR_IN_USE,
+                              "only this site has %" PRIu64 " record%s and %" PRIu64
+                              " message%s: save them with weirctl site lost, then pass --discard",
+                              lost.records, lost.records == 1 ? "" : "s", lost.messages,
+                              lost.messages == 1 ? "" : "s");
 }
 
 int run_site_lost(struct program *program, const char *const *words)

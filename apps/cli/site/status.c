@@ -3,19 +3,51 @@
 #include <stdio.h>
 
 #include "apps/cli/archive/show.h"
+#include "apps/cli/common/text.h"
+#include "apps/cli/site/site.h"
 #include "apps/status/archive.h"
-#include "apps/status/site.h"
+#include "apps/status/standby.h"
 #include "client/admin/whole.h"
+#include "proto/schema/site_rules.h"
 
-static int print_site(const struct program *program, const struct weir_archive *archive)
+static void site_print_following(const Weir__SiteReport *report)
 {
-    (void)program;
-    const Weir__ArchiveStatus *status = whole_archive_status(archive);
+    char behind[TEXT_DURATION_BYTES], when[TEXT_TIME_BYTES];
+    if (report->line != 0) {
+        text_duration(report->behind_ms, behind);
+        (void)printf("follows      line %016" PRIx64 ", of release %s\n", report->line,
+                     report->primary_release);
+        (void)printf("behind       a takeover would lose at most the last %s\n", behind);
+    }
+    if (report->release[0] != '\0') {
+        (void)printf("release      %s%s\n", report->release,
+                     report->is_too_old ? ", which is older than the primary's" : "");
+    }
+    if (report->proven_ms != 0) {
+        text_time(report->proven_ms, when);
+        (void)printf("checked      %s\n", when);
+    }
+}
+
+static void site_print_other(const Weir__ArchiveStatus *status, const Weir__SiteReport *report)
+{
+    char text[SITE_TEXT_BYTES];
+    bool is_followed = status->own_report != NULL && report->role == SITE_ROLE(PRIMARY);
+    standby_state_text(status, report, text);
+    (void)printf("\nsite         %s\nrole         %s: %s\n", report->name,
+                 is_followed ? "primary" : standby_role_name(report),
+                 is_followed ? "it has taken over at some time" : text);
+    site_print_following(report);
+    standby_drill_text(report->drill, text);
+    (void)printf("last drill   %s\n", text);
+}
+
+static void site_print_primary(const Weir__ArchiveStatus *status,
+                               const struct weir_archive *archive)
+{
     char text[SITE_TEXT_BYTES], loss[ARCHIVE_TEXT_BYTES];
-    site_role_text(status, text);
-    (void)printf("role         %s: %s\nline         %016" PRIx64 "\n", site_role_name(status), text,
-                 archive->line);
-    if (status->site == NULL || status->site->fence != WEIR__SITE__FENCE__REPLACED) {
+    (void)printf("line         %016" PRIx64 "\n", archive->line);
+    if (status->site == NULL || status->site->fence != SITE_FENCE(REPLACED)) {
         archive_loss_text(archive, loss);
         site_holdings_text(status->unprotected, text);
         (void)printf("behind       %s\nunprotected  %s\n", loss,
@@ -23,6 +55,36 @@ static int print_site(const struct program *program, const struct weir_archive *
                      : text[0] != '\0'           ? text
                                                  : "nothing");
     }
+}
+
+void site_print_status(const Weir__ArchiveStatus *status, const struct weir_archive *archive)
+{
+    char text[SITE_TEXT_BYTES];
+    const Weir__SiteHome *home = status->site != NULL ? status->site->home : NULL;
+    bool is_replaced = status->site != NULL && status->site->fence == SITE_FENCE(REPLACED);
+    if (home != NULL) {
+        (void)printf("site         %s\n", home->name);
+    }
+    site_role_text(status, text);
+    (void)printf("role         %s: %s\n", site_role_name(status), text);
+    if (status->own_report != NULL) {
+        site_print_following(status->own_report);
+    } else {
+        site_print_primary(status, archive);
+    }
+    if (home != NULL) {
+        standby_drill_text(home->drill, text);
+        (void)printf("last drill   %s\n", text);
+    }
+    for (size_t i = 0; i < status->n_reports && !is_replaced; i++) {
+        site_print_other(status, status->reports[i]);
+    }
+}
+
+static int print_site(const struct program *program, const struct weir_archive *archive)
+{
+    (void)program;
+    site_print_status(whole_archive_status(archive), archive);
     return EXIT_CODE_OK;
 }
 

@@ -306,6 +306,8 @@ static void registration_done(struct session_request *request, const struct sess
     }
     if (reply->status == STATUS_OK && at->session != NULL) {
         take_registration(c, at, reply->body);
+    } else if (has_hint(reply, "given-up") && c->options.given_up != NULL) {
+        c->options.given_up(c->options.context, has_hint(reply, "given-up-keep"));
     } else if (has_hint(reply, "origin") ||
                (has_hint(reply, "duplicate") && reply->status == STATUS_BUSY)) {
         wait_rejected(c, reply->error.text);

@@ -59,6 +59,8 @@ struct controllers_options {
     /* The controllers refuse this broker for good: the process must end with this sentence.
  * STALE: another start would be refused too. */
     void (*refused)(void *context, const struct error *why);
+    /* Its site has started over, and has given up the metadata that its disks belong to. May be NULL. */
+    void (*given_up)(void *context, bool keeps_data);
 };
 
 struct controllers;

@@ -12,6 +12,7 @@
 #include "base/minmax.h"
 #include "base/text.h"
 #include "base/trace.h"
+#include "broker/storage/disks/given_up.h"
 #include "broker/storage/disks/roster.h"
 #include "lib/identity/identity.h"
 
@@ -357,6 +358,7 @@ enum status disks_open(const struct disks_options *options, struct disks **out, 
     struct roster roster = {0};
     disks->files = options->store.disk != NULL ? options->store.disk : disk_os();
     enum status status = list_groups(disks, options, error);
+    status = status == STATUS_OK ? disks_leave_given_up(disks, error) : status;
     status = status == STATUS_OK ? read_identities(disks, options->store, &roster, error) : status;
     status = status == STATUS_OK ? open_groups(disks, &options->store, &roster, error) : status;
     if (status != STATUS_OK) {

@@ -90,6 +90,18 @@ void site_start_over(struct db *db, Weir__ClusterSettings *settings);
 void site_note_restart(struct db *db);
 /* The event by which `weirctl audit` knows that the logs from before are gone. */
 void site_tell_restore(struct db *db);
+/* Stores where a successor has resumed the shards. `content` may be NULL. */
+void site_note_ends(struct db *db, const Weir__ClaimContent *content);
+
+/* ---- site_start.c ---- */
+
+/* The start for which db_renew_for_site() has prepared this restored state, or NULL. */
+const Weir__SiteStart *site_prepared_start(const Weir__ClusterSettings *settings);
+/* The end of a whole restore's first entry: takes that start's line, claim, fence and store. */
+void site_arrive(struct db *db);
+/* The actions of SITE from FOLLOW on. */
+void site_start_command(struct db *db, const Weir__CmdSite *in,
+                        const Weir__ClusterSettings *settings);
 
 /* ---- handover.c: the caller stores the settings ---- */
 

@@ -121,7 +121,10 @@ void archive_renew(struct db *db)
         remove_brokers(db);
         origin_found_anew(db, settings);
         db_shard_each(db, 0, lose_shard, db);
-        pause_definitions(db);
+        const Weir__SiteStart *start = site_prepared_start(settings);
+        if (start == NULL || start->kind != START_KIND(TAKEOVER)) {
+            pause_definitions(db);
+        }
         settings->definitions_revision++;
         site_start_over(db, settings);
         if (settings->command_version >= COMMAND_VERSION_8) {
@@ -137,6 +140,9 @@ void archive_renew(struct db *db)
         }
     }
     db_settings_put(db, settings);
+    if (is_whole) {
+        site_arrive(db);
+    }
     for (struct archive_row row = {0}; db_archive_next(db, row.shard, &row);) {
         archive_row_restore(&row, is_whole);
         db_archive_put(db, &row);

@@ -48,7 +48,11 @@ void site_start_over(struct db *db, Weir__ClusterSettings *settings)
             site_set_fence(settings, SITE_FENCE(OPEN));
         }
         uint64_t saved = handover_take_saved(settings);
+        const Weir__Site old = *settings->site;
         weir__site__init(settings->site);
+        settings->site->home = old.home;
+        settings->site->next = old.next;
+        settings->site->began = old.began;
         settings->site->arrival = saved;
     }
 }
@@ -112,6 +116,13 @@ static void site_note_resumed(struct db *db, const Weir__ClaimContent__Stream *i
     db_attributes_put(db, in->id, &next);
 }
 
+void site_note_ends(struct db *db, const Weir__ClaimContent *content)
+{
+    for (size_t i = 0; content != NULL && i < content->n_streams; i++) {
+        site_note_resumed(db, content->streams[i]);
+    }
+}
+
 static void site_replace(struct db *db, const Weir__CmdSite *in, Weir__ClusterSettings *settings)
 {
     if (in->claim == NULL || in->content == NULL) {
@@ -121,9 +132,8 @@ static void site_replace(struct db *db, const Weir__CmdSite *in, Weir__ClusterSe
     site_set_fence(settings, SITE_FENCE(REPLACED));
     settings->site->replaced_by = in->claim->line;
     settings->site->replaced_ms = in->content->time_ms;
-    for (size_t i = 0; i < in->content->n_streams; i++) {
-        site_note_resumed(db, in->content->streams[i]);
-    }
+    settings->site->lacks_ends = in->content->lacks_ends;
+    site_note_ends(db, in->content);
     db_event(db, DB_TOPIC_SETTING, "",
              "this cluster was replaced by the one of line %016" PRIx64
              ": it acknowledges, delivers and deletes nothing any more",
@@ -175,6 +185,10 @@ void command_site(struct db *db, const Weir__Command *command, struct db_result 
     AUTO(settings_free) Weir__ClusterSettings *settings = db_settings_get(db);
     if (settings == NULL) {
         result->status = STATUS_NO_MEMORY;
+        return;
+    }
+    if (in->action >= SITE_ACTION(FOLLOW) && in->action <= SITE_ACTION(CLEANED)) {
+        site_start_command(db, in, settings);
         return;
     }
     const Weir__ArchiveSettings *archive = settings->archive;

@@ -187,6 +187,21 @@ static Weir__ClusterSettings *copied_settings(sqlite3 *sql)
     return settings;
 }
 
+static bool store_settings(sqlite3 *sql, const Weir__ClusterSettings *settings)
+{
+    uint8_t *packed = malloc(weir__cluster_settings__get_packed_size(settings));
+    sqlite3_stmt *put = NULL;
+    bool is_stored =
+        packed != NULL &&
+        sqlite3_prepare_v2(sql, "UPDATE settings SET settings = ?", -1, &put, NULL) == SQLITE_OK &&
+        sqlite3_bind_blob64(put, 1, packed, weir__cluster_settings__pack(settings, packed),
+                            SQLITE_STATIC) == SQLITE_OK &&
+        sqlite3_step(put) == SQLITE_DONE;
+    (void)sqlite3_finalize(put);
+    free(packed);
+    return is_stored;
+}
+
 /* Stores the settings with one more cut, and without the oldest if they have too many. */
 static bool store_cut(sqlite3 *sql, Weir__ClusterSettings settings, uint64_t cut_ms)
 {
@@ -202,17 +217,7 @@ static bool store_cut(sqlite3 *sql, Weir__ClusterSettings settings, uint64_t cut
     archive.cuts = cuts;
     archive.n_cuts = count;
     settings.archive = &archive;
-    uint8_t *packed = malloc(weir__cluster_settings__get_packed_size(&settings));
-    sqlite3_stmt *put = NULL;
-    bool is_stored =
-        packed != NULL &&
-        sqlite3_prepare_v2(sql, "UPDATE settings SET settings = ?", -1, &put, NULL) == SQLITE_OK &&
-        sqlite3_bind_blob64(put, 1, packed, weir__cluster_settings__pack(&settings, packed),
-                            SQLITE_STATIC) == SQLITE_OK &&
-        sqlite3_step(put) == SQLITE_DONE;
-    (void)sqlite3_finalize(put);
-    free(packed);
-    return is_stored;
+    return store_settings(sql, &settings);
 }
 
 enum status db_renew_from_archive(const char *path, uint64_t cut_ms, struct error *error)
@@ -235,6 +240,27 @@ enum status db_renew_from_archive(const char *path, uint64_t cut_ms, struct erro
                (cut_ms != 0 && !store_cut(sql, *settings, cut_ms))) {
         status = error_set(error, STATUS_IO, "%s: %s", path, sqlite3_errmsg(sql));
     }
+    weir__cluster_settings__free_unpacked(settings, NULL);
+    (void)sqlite3_close(sql);
+    return status;
+}
+
+enum status db_renew_for_site(const char *path, const Weir__SiteStart *start, struct error *error)
+{
+    sqlite3 *sql = NULL;
+    int code = sqlite3_open_v2(path, &sql, SQLITE_OPEN_READWRITE, NULL);
+    Weir__ClusterSettings *settings = code == SQLITE_OK ? copied_settings(sql) : NULL;
+    bool is_stored = false;
+    if (settings != NULL) {
+        Weir__ClusterSettings next = *settings;
+        Weir__Site site = WEIR__SITE__INIT;
+        site = settings->site != NULL ? *settings->site : site;
+        site.next = (Weir__SiteStart *)(uintptr_t)start;
+        next.site = &site;
+        is_stored = store_settings(sql, &next);
+    }
+    enum status status =
+        is_stored ? STATUS_OK : error_set(error, STATUS_IO, "%s: %s", path, sqlite3_errmsg(sql));
     weir__cluster_settings__free_unpacked(settings, NULL);
     (void)sqlite3_close(sql);
     return status;

@@ -5,6 +5,7 @@
 
 #include "base/status.h"
 
+struct Weir__SiteStart;
 struct db;
 
 /* Pages in the write-ahead log since its last checkpoint: who owns the loop runs db_checkpoint() on
@@ -31,6 +32,9 @@ NODISCARD enum status db_renew(const char *path, uint64_t *out_index, struct err
  * Unless `cut_ms` is 0, Weir's own logs are restored only up to that time. INVALID: that cluster had
  * no archive. IO. */
 NODISCARD enum status db_renew_from_archive(const char *path, uint64_t cut_ms, struct error *error);
+/* After that: the restore is this takeover or drill of a standby. IO. */
+NODISCARD enum status db_renew_for_site(const char *path, const struct Weir__SiteStart *start,
+                                        struct error *error);
 
 /* Replaces everything by the copy in `source` in one transaction: after a crash the old state or
  * the new one is there. Pending changes are forgotten: who has an image of the rows loads it again.

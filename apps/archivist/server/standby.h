@@ -1,0 +1,59 @@
+/* The parts of the lane in standby.c. All of them block, and are called without the worker's lock. They
+ * reach the store directly, since a standby has no line and no claim. Private to this folder. */
+#pragma once
+
+#include "apps/archivist/server/worker.h"
+
+enum { STANDBY_REPORTS_MAX = 32, STANDBY_RELEASE_BYTES = 32, STANDBY_TARGET_BYTES = 129 };
+
+/* ---- standby_store.c ---- */
+
+/* What a line's newest state says of its cluster. */
+struct standby_line {
+    uint64_t line;
+    struct archive_name state, cut; /* the newest that were listed */
+    bool is_read;                   /* the rest is of that state, or of an earlier one */
+    bool is_primary;                /* it is or was one: no drill, and no unconfirmed restore */
+    struct claim rank;
+    uint64_t lag_ms;
+    uint32_t commands;
+    char release[STANDBY_RELEASE_BYTES], target[STANDBY_TARGET_BYTES];
+};
+
+struct standby_lines {
+    struct standby_line *all;
+    size_t count, capacity;
+    struct standby_line *primary; /* one of them, or NULL */
+};
+
+/* Lists all lines, and chooses the primary's. NOT_FOUND: there is none. */
+NODISCARD enum status standby_find_primary(struct lane *lane, struct standby_lines *lines,
+                                           struct error *error);
+/* Lists the line's new states and cuts. */
+NODISCARD enum status standby_follow_line(struct lane *lane, struct standby_line *line,
+                                          struct error *error);
+/* As fetch_state_of_line(), and notes in `line` what the state says. */
+NODISCARD enum status standby_fetch(struct lane *lane, struct standby_line *line, const char *name,
+                                    struct fetched_state *out, struct error *error);
+
+/* Fills in the survey's highest_number and claim: the highest final one, of `only_line` unless that is 0. */
+NODISCARD enum status standby_read_claims(struct lane *lane, uint64_t only_line,
+                                          struct arena *arena, Weir__SiteSurvey *out,
+                                          struct error *error);
+/* Fills in the survey's reports, without those that cannot be understood. */
+NODISCARD enum status standby_read_reports(struct lane *lane, struct arena *arena,
+                                           Weir__SiteSurvey *out, struct error *error);
+
+NODISCARD enum status standby_put(struct lane *lane, const char *name, struct bytes body,
+                                  struct error *error);
+NODISCARD enum status standby_delete(struct lane *lane, const char *name, struct error *error);
+/* Deletes the objects of a line for a few seconds. MORE: some may be left. */
+NODISCARD enum status standby_delete_line(struct lane *lane, uint64_t line, struct error *error);
+
+/* ---- standby_stage.c ---- */
+
+/* Gives a state to one controller, for the start with that ID or with 0 as a proof. The error names the
+ * controller. */
+NODISCARD enum status standby_stage(struct worker *worker, uint32_t controller, uint64_t start_id,
+                                    struct bytes state, char out_release[STANDBY_RELEASE_BYTES],
+                                    struct error *error);

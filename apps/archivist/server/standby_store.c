@@ -1,0 +1,409 @@
+/* What a standby reads in the store: which line is the primary's, how far it is, the claims, and the
+ * reports of sites (docs/internals/archive.md, A70). */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <sqlite3.h>
+
+#include "apps/archivist/server/standby.h"
+#include "apps/archivist/server/state_file.h"
+#include "base/array.h"
+#include "base/cleanup.h"
+#include "base/clock.h"
+#include "base/minmax.h"
+#include "lib/archive/site_name.h"
+#include "lib/archive/wire.h"
+#include "proto/schema/in_arena.h"
+#include "proto/schema/site_rules.h"
+
+enum { STANDBY_REPORT_BYTES_MAX = 4096, STANDBY_DELETE_MS = 5000 };
+
+/* ---- requests: names are below the cluster's directory ---- */
+
+struct standby_listing {
+    const char *prefix, *after; /* `after` may be NULL */
+    bool only_folders;
+    enum status (*visit)(void *context, const char *name);
+    void *context;
+    size_t root_bytes;
+};
+
+static enum status standby_visit(void *context, const char *key, uint64_t bytes)
+{
+    (void)bytes;
+    const struct standby_listing *listing = context;
+    size_t length = strlen(key);
+    return length > listing->root_bytes && length - listing->root_bytes < ARCHIVE_NAME_BYTES
+               ? listing->visit(listing->context, key + listing->root_bytes)
+               : STATUS_OK;
+}
+
+static enum status standby_list(struct lane *lane, struct standby_listing in, struct error *error)
+{
+    char prefix[STORE_KEY_BYTES], after[STORE_KEY_BYTES];
+    (void)store_object(lane, in.after != NULL ? in.after : "", after);
+    in.root_bytes = strlen(lane->location.root);
+    const struct objects_listing listing = {.bucket = store_object(lane, in.prefix, prefix).bucket,
+                                            .prefix = prefix,
+                                            .after = in.after != NULL ? after : NULL,
+                                            .only_folders = in.only_folders,
+                                            .visit = standby_visit,
+                                            .context = &in};
+    atomic_fetch_add(&lane->worker->requests[STORE_LIST], 1);
+    enum status status = objects_each(lane->objects, &lane->location.target, &listing, error);
+    return status == STATUS_NO_MEMORY ? error_set(error, status, "out of memory") : status;
+}
+
+/* An object that is gone is empty. */
+static enum status standby_get(struct lane *lane, const char *name, uint64_t max_bytes,
+                               struct buf *out, struct error *error)
+{
+    char key[STORE_KEY_BYTES];
+    const struct object object = store_object(lane, name, key);
+    atomic_fetch_add(&lane->worker->requests[STORE_GET], 1);
+    enum status status = objects_get_range(lane->objects, &lane->location.target, &object,
+                                           (struct objects_range){0, max_bytes}, out, error);
+    return status == STATUS_NOT_FOUND ? STATUS_OK : status;
+}
+
+enum status standby_put(struct lane *lane, const char *name, struct bytes body, struct error *error)
+{
+    char key[STORE_KEY_BYTES];
+    struct object object = store_object(lane, name, key);
+    object.body = body;
+    atomic_fetch_add(&lane->worker->requests[STORE_PUT], 1);
+    return objects_put(lane->objects, &lane->location.target, &object, error);
+}
+
+enum status standby_delete(struct lane *lane, const char *name, struct error *error)
+{
+    char key[STORE_KEY_BYTES];
+    struct object object = store_object(lane, name, key);
+    object.prune_from = archive_name_line(name) != 0 ? strlen(lane->location.root) : 0;
+    atomic_fetch_add(&lane->worker->requests[STORE_DELETE], 1);
+    return objects_delete(lane->objects, &lane->location.target, &object, error);
+}
+
+struct standby_deletion {
+    struct lane *lane;
+    uint64_t until_ms, count;
+    struct error error;
+};
+
+static enum status standby_delete_one(void *context, const char *name)
+{
+    struct standby_deletion *deletion = context;
+    deletion->count++;
+    return clock_steady_ms() > deletion->until_ms
+               ? STATUS_MORE
+               : standby_delete(deletion->lane, name, &deletion->error);
+}
+
+enum status standby_delete_line(struct lane *lane, uint64_t line, struct error *error)
+{
+    char prefix[ARCHIVE_NAME_BYTES];
+    struct standby_deletion deletion = {lane, clock_steady_ms() + STANDBY_DELETE_MS, 1, {0}};
+    enum status status = STATUS_OK;
+    (void)snprintf(prefix, sizeof(prefix), "%016" PRIx64 "/", line);
+    while (status == STATUS_OK && deletion.count > 0) {
+        deletion.count = 0;
+        status =
+            standby_list(lane,
+                         (struct standby_listing){
+                             .prefix = prefix, .visit = standby_delete_one, .context = &deletion},
+                         error);
+    }
+    if (deletion.error.status != STATUS_OK) {
+        *error = deletion.error;
+    }
+    return status;
+}
+
+/* ---- lines ---- */
+
+static enum status standby_note_state(void *context, const char *name)
+{
+    struct archive_name *newest = context;
+    if (archive_name_time(name) != 0 && archive_state_is_newer(name, newest->text)) {
+        (void)snprintf(newest->text, sizeof(newest->text), "%s", name);
+    }
+    return STATUS_OK;
+}
+
+static enum status standby_note_cut(void *context, const char *name)
+{
+    struct archive_name *newest = context;
+    if (archive_name_time(name) > archive_name_time(newest->text)) {
+        (void)snprintf(newest->text, sizeof(newest->text), "%s", name);
+    }
+    return STATUS_OK;
+}
+
+static enum status standby_list_states(struct lane *lane, struct standby_line *line,
+                                       struct error *error)
+{
+    const struct archive_name known = line->state;
+    return standby_list(
+        lane,
+        (struct standby_listing){.prefix = archive_line_prefix(line->line, "state", "").text,
+                                 .after = known.text[0] != '\0' ? known.text : NULL,
+                                 .visit = standby_note_state,
+                                 .context = &line->state},
+        error);
+}
+
+enum status standby_follow_line(struct lane *lane, struct standby_line *line, struct error *error)
+{
+    char time[24];
+    enum status status = standby_list_states(lane, line, error);
+    (void)snprintf(time, sizeof(time), "%013" PRIu64,
+                   max_u64(archive_name_time(line->cut.text), archive_name_time(line->state.text)));
+    return status != STATUS_OK
+               ? status
+               : standby_list(lane,
+                              (struct standby_listing){
+                                  .prefix = archive_line_prefix(line->line, "cuts", "").text,
+                                  .after = archive_line_prefix(line->line, "cuts", time).text,
+                                  .visit = standby_note_cut,
+                                  .context = &line->cut},
+                              error);
+}
+
+/* For the caller to free. NULL: they cannot be read. */
+static Weir__ClusterSettings *standby_read_settings(struct bytes database)
+{
+    sqlite3 *sql = NULL;
+    sqlite3_stmt *get = NULL;
+    Weir__ClusterSettings *settings = NULL;
+    sqlite3_int64 size = (sqlite3_int64)database.size;
+    if (sqlite3_open(":memory:", &sql) == SQLITE_OK &&
+        sqlite3_deserialize(sql, "main", (uint8_t *)(uintptr_t)database.data, size, size,
+                            SQLITE_DESERIALIZE_READONLY) == SQLITE_OK &&
+        sqlite3_prepare_v2(sql, "SELECT settings FROM settings", -1, &get, NULL) == SQLITE_OK &&
+        sqlite3_step(get) == SQLITE_ROW) {
+        const void *packed = sqlite3_column_blob(get, 0);
+        settings =
+            weir__cluster_settings__unpack(NULL, (size_t)sqlite3_column_bytes(get, 0), packed);
+    }
+    (void)sqlite3_finalize(get);
+    (void)sqlite3_close(sql);
+    return settings;
+}
+
+static void standby_read_release(const struct buf *state, char out[STANDBY_RELEASE_BYTES])
+{
+    static const char key[] = "\nsoftware weir ";
+    char head[STATE_HEAD_BYTES + 1] = "";
+    memcpy(head, state->data, STATE_HEAD_BYTES);
+    const char *found = strstr(head, key), *release = found != NULL ? found + strlen(key) : "";
+    (void)snprintf(out, STANDBY_RELEASE_BYTES, "%.*s", (int)strspn(release, "0123456789."),
+                   release);
+}
+
+enum status standby_fetch(struct lane *lane, struct standby_line *line, const char *name,
+                          struct fetched_state *out, struct error *error)
+{
+    enum status status = fetch_state_of_line(lane, line->line, name, out, error);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    Weir__ClusterSettings *settings = standby_read_settings(state_file_database(&out->file));
+    if (settings == NULL || settings->archive == NULL) {
+        weir__cluster_settings__free_unpacked(settings, NULL);
+        return error_set(error, STATUS_CORRUPT, "the state %s cannot be read", out->name);
+    }
+    line->is_read = true;
+    line->is_primary = !site_is_unconfirmed(settings->site, settings->archive);
+    line->rank = claim_standing_read(settings->site).rank;
+    line->lag_ms = settings->archive->lag_ms;
+    line->commands = settings->command_version;
+    (void)snprintf(line->target, sizeof(line->target), "%s", settings->archive->target);
+    standby_read_release(&out->file, line->release);
+    weir__cluster_settings__free_unpacked(settings, NULL);
+    return STATUS_OK;
+}
+
+static enum status standby_note_line(void *context, const char *name)
+{
+    struct standby_lines *lines = context;
+    uint64_t line = archive_name_line(name);
+    for (size_t i = 0; i < lines->count; i++) {
+        line = lines->all[i].line == line ? 0 : line;
+    }
+    if (line != 0) {
+        if (!ARRAY_ROOM(lines->all, lines->count, lines->capacity)) {
+            return STATUS_NO_MEMORY;
+        }
+        lines->all[lines->count++] = (struct standby_line){.line = line};
+    }
+    return STATUS_OK;
+}
+
+/* A line that was a primary's stays one, and any other is read again when it has a new state. */
+static enum status standby_judge_line(struct lane *lane, struct standby_line *line,
+                                      struct error *error)
+{
+    const struct archive_name before = line->state;
+    enum status status = standby_list_states(lane, line, error);
+    line->is_read &= line->is_primary || strcmp(before.text, line->state.text) == 0;
+    if (status != STATUS_OK || line->is_read || line->state.text[0] == '\0') {
+        return status;
+    }
+    struct fetched_state state = {0};
+    status = standby_fetch(lane, line, "", &state, error);
+    buf_release(&state.file);
+    if (status == STATUS_NOT_FOUND) { /* it was swept meanwhile */
+        *line = (struct standby_line){.line = line->line};
+        return STATUS_OK;
+    }
+    return status;
+}
+
+/* A cluster keeps its rank when it begins a new line, as after a restore of its controllers. */
+static bool standby_line_is_later(const struct standby_line *line, const struct standby_line *other)
+{
+    return claim_is_above(line->rank, other->rank) ||
+           (!claim_is_above(other->rank, line->rank) &&
+            archive_name_time(line->state.text) > archive_name_time(other->state.text));
+}
+
+enum status standby_find_primary(struct lane *lane, struct standby_lines *lines,
+                                 struct error *error)
+{
+    lines->primary = NULL;
+    enum status status = standby_list(
+        lane,
+        (struct standby_listing){
+            .prefix = "", .only_folders = true, .visit = standby_note_line, .context = lines},
+        error);
+    struct standby_line *best = NULL;
+    for (size_t i = 0; i < lines->count && status == STATUS_OK; i++) {
+        struct standby_line *line = &lines->all[i];
+        status = standby_judge_line(lane, line, error);
+        best =
+            line->is_primary && (best == NULL || standby_line_is_later(line, best)) ? line : best;
+    }
+    if (status == STATUS_OK && best == NULL) {
+        return error_set(error, STATUS_NOT_FOUND,
+                         "the store has no state below %s: check --bucket and --prefix, and that "
+                         "both sites' certificates are of one cluster",
+                         lane->location.root);
+    }
+    lines->primary = status == STATUS_OK ? best : NULL;
+    return status;
+}
+
+/* ---- claims ---- */
+
+struct standby_claims {
+    uint64_t only_line, highest_number;
+    struct claim best;
+};
+
+static enum status standby_note_claim(void *context, const char *name)
+{
+    struct standby_claims *claims = context;
+    struct claim claim;
+    if (claim_parse(name, &claim)) {
+        claims->highest_number = max_u64(claims->highest_number, claim.number);
+        if (claim.is_final && (claims->only_line == 0 || claim.line == claims->only_line) &&
+            claim_is_above(claim, claims->best)) {
+            claims->best = claim;
+        }
+    }
+    return STATUS_OK;
+}
+
+enum status standby_read_claims(struct lane *lane, uint64_t only_line, struct arena *arena,
+                                Weir__SiteSurvey *out, struct error *error)
+{
+    struct standby_claims claims = {.only_line = only_line};
+    enum status status =
+        standby_list(lane,
+                     (struct standby_listing){
+                         .prefix = CLAIM_PREFIX, .visit = standby_note_claim, .context = &claims},
+                     error);
+    out->highest_number = claims.highest_number;
+    out->claim = NULL;
+    if (status != STATUS_OK || claims.best.number == 0) {
+        return status;
+    }
+    out->claim = arena_take(arena, sizeof(*out->claim));
+    if (out->claim == NULL) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    weir__found_claim__init(out->claim);
+    out->claim->number = claims.best.number;
+    out->claim->line = claims.best.line;
+    out->claim->is_final = true;
+    if (out->claim_has_state) {
+        return STATUS_OK;
+    }
+    char name[CLAIM_NAME_BYTES];
+    AUTO(buf_release) struct buf body = {0};
+    claim_name(claims.best, name);
+    status = standby_get(lane, name, ARCHIVE_CLAIM_BYTES_MAX, &body, error);
+    const struct bytes copy = arena_copy(arena, buf_bytes(&body));
+    out->claim->body = (ProtobufCBinaryData){copy.size, (uint8_t *)(uintptr_t)copy.data};
+    return status;
+}
+
+/* ---- reports ---- */
+
+struct standby_names {
+    char name[STANDBY_REPORTS_MAX][SITE_NAME_BYTES];
+    size_t count;
+};
+
+static enum status standby_note_report(void *context, const char *name)
+{
+    struct standby_names *names = context;
+    const char *site = name + min_u64(strlen(name), strlen(SITE_REPORT_PREFIX));
+    if (names->count < STANDBY_REPORTS_MAX && site_name_is_good(site)) {
+        (void)snprintf(names->name[names->count++], SITE_NAME_BYTES, "%.32s", site);
+    }
+    return STATUS_OK;
+}
+
+static int standby_compare_names(const void *left, const void *right)
+{
+    return strcmp(left, right);
+}
+
+/* Nobody signs a report, and terminals show its texts. */
+static void standby_make_printable(char *text)
+{
+    for (; *text != '\0'; text++) {
+        *text = (char)(*text < ' ' || *text > '~' ? '?' : *text);
+    }
+}
+
+enum status standby_read_reports(struct lane *lane, struct arena *arena, Weir__SiteSurvey *out,
+                                 struct error *error)
+{
+    struct standby_names names = {0};
+    enum status status = standby_list(lane,
+                                      (struct standby_listing){.prefix = SITE_REPORT_PREFIX,
+                                                               .visit = standby_note_report,
+                                                               .context = &names},
+                                      error);
+    qsort(names.name, names.count, SITE_NAME_BYTES, standby_compare_names);
+    out->n_reports = 0;
+    out->reports = arena_take(arena, STANDBY_REPORTS_MAX * sizeof(Weir__SiteReport *));
+    for (size_t i = 0; i < names.count && status == STATUS_OK && !arena->failed; i++) {
+        char name[ARCHIVE_NAME_BYTES];
+        AUTO(buf_release) struct buf body = {0};
+        (void)snprintf(name, sizeof(name), SITE_REPORT_PREFIX "%s", names.name[i]);
+        status = standby_get(lane, name, STANDBY_REPORT_BYTES_MAX, &body, error);
+        Weir__SiteReport *report = weir__site_report__unpack(IN_ARENA(arena), body.size, body.data);
+        if (report != NULL && strcmp(report->name, names.name[i]) == 0) {
+            standby_make_printable(report->release);
+            standby_make_printable(report->primary_release);
+            standby_make_printable(report->obstacle);
+            standby_make_printable(report->drill != NULL ? report->drill->failure : report->name);
+            out->reports[out->n_reports++] = report;
+        }
+    }
+    return status;
+}

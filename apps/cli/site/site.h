@@ -1,0 +1,27 @@
+/* What the commands of `weirctl site` share. Functions that return an int return the exit code, and have
+ * printed the error. */
+#pragma once
+
+#include <weir/archive.h>
+
+#include "apps/cli/common/program.h"
+#include "proto/schema/archive.pb-c.h"
+
+/* status.c: `status` is that of `archive`. */
+void site_print_status(const Weir__ArchiveStatus *status, const struct weir_archive *archive);
+
+/* lost.c: fails unless the new primary has all records and messages of this replaced cluster. */
+int site_require_nothing_lost(struct program *program);
+
+/* start.c: asks the controllers. */
+int site_control(struct program *program, Weir__SiteControl *request);
+/* Says whether the wait is over. Otherwise `progress` says what is awaited, with BUSY, or why the wait has
+ * failed. */
+typedef bool site_condition(const Weir__ArchiveStatus *status, const void *context,
+                            struct error *progress);
+/* Waits through the restarts of the site's processes, until --timeout or else for an hour. It replaces
+ * program->client. */
+int site_await(struct program *program, site_condition *is_met, const void *context);
+/* The condition that a start has restored all shards. The context is the start's kind. */
+bool site_is_restored(const Weir__ArchiveStatus *status, const void *context,
+                      struct error *progress);

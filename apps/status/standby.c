@@ -1,0 +1,187 @@
+#include "apps/status/standby.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "apps/status/rules.h"
+#include "base/date.h"
+#include "proto/schema/site_rules.h"
+
+#define SITE_STATUS_COMMAND "weirctl site status"
+
+static bool standby_is_silent(const Weir__ArchiveStatus *status, const Weir__SiteReport *report)
+{
+    return report->role != SITE_ROLE(PRIMARY) && status->time_ms > report->silent_ms;
+}
+
+static bool standby_is_ready(const Weir__ArchiveStatus *status, const Weir__SiteReport *report)
+{
+    return report->role == SITE_ROLE(STANDBY) && !standby_is_silent(status, report) &&
+           report->obstacle[0] == '\0';
+}
+
+/* ---- words ---- */
+
+const char *standby_role_name(const Weir__SiteReport *report)
+{
+    return report->role == SITE_ROLE(STANDBY)       ? "standby"
+           : report->role == SITE_ROLE(DRILL)       ? "drill"
+           : report->role == SITE_ROLE(TAKING_OVER) ? "taking over"
+                                                    : "former primary";
+}
+
+void standby_state_text(const Weir__ArchiveStatus *status, const Weir__SiteReport *report,
+                        char out[SITE_TEXT_BYTES])
+{
+    char age[SITE_TEXT_BYTES];
+    if (standby_is_silent(status, report)) {
+        judge_duration(status->time_ms - report->time_ms, age);
+        (void)snprintf(out, SITE_TEXT_BYTES, "it has not looked at the store for %.40s", age);
+    } else if (report->obstacle[0] != '\0') {
+        (void)snprintf(out, SITE_TEXT_BYTES, "not ready: %.300s", report->obstacle);
+    } else {
+        (void)snprintf(out, SITE_TEXT_BYTES, "%s",
+                       report->role == SITE_ROLE(STANDBY) ? "ready to take over"
+                       : report->role == SITE_ROLE(DRILL)
+                           ? "weirctl site follow there ends the drill"
+                       : report->role == SITE_ROLE(TAKING_OVER)
+                           ? "its processes are about to start over"
+                           : "weirctl site follow there makes it a standby again");
+    }
+}
+
+void standby_drill_text(const Weir__SiteDrill *drill, char out[SITE_TEXT_BYTES])
+{
+    char when[DATE_ISO_BYTES], took[SITE_TEXT_BYTES];
+    if (drill == NULL) {
+        (void)snprintf(out, SITE_TEXT_BYTES, "none");
+        return;
+    }
+    date_write(when, sizeof(when), DATE_ISO, drill->time_ms);
+    judge_duration(drill->took_ms + 999, took);
+    if (drill->failure[0] == '\0') {
+        (void)snprintf(out, SITE_TEXT_BYTES, "passed in %.40s at %s", took, when);
+    } else {
+        (void)snprintf(out, SITE_TEXT_BYTES, "failed at %s: %.250s", when, drill->failure);
+    }
+}
+
+/* ---- JSON ---- */
+
+static void standby_write_drill(const Weir__SiteDrill *drill, struct json *json)
+{
+    if (drill == NULL) {
+        json_null(json, "last_drill");
+        return;
+    }
+    json_object_begin(json, "last_drill");
+    json_bool(json, "has_passed", drill->failure[0] == '\0');
+    json_number(json, "time_ms", drill->time_ms);
+    json_number(json, "took_ms", drill->took_ms);
+    json_number(json, "shards", drill->shards);
+    json_number(json, "queues", drill->queues);
+    json_string(json, "failure", drill->failure);
+    json_object_end(json);
+}
+
+static void standby_write_report(const Weir__ArchiveStatus *status, const char *key,
+                                 const Weir__SiteReport *report, struct json *json)
+{
+    char text[SITE_TEXT_BYTES];
+    json_object_begin(json, key);
+    json_string(json, "name", report->name);
+    json_string(json, "role", standby_role_name(report));
+    standby_state_text(status, report, text);
+    json_string(json, "state", text);
+    json_bool(json, "is_ready", standby_is_ready(status, report));
+    json_bool(json, "is_silent", standby_is_silent(status, report));
+    json_bool(json, "is_behind", report->is_behind);
+    json_bool(json, "is_too_old", report->is_too_old);
+    json_string(json, "obstacle", report->obstacle);
+    json_number(json, "behind_ms", report->behind_ms);
+    json_number(json, "reported_ms", report->time_ms);
+    json_number(json, "proven_ms", report->proven_ms);
+    json_string(json, "release", report->release);
+    json_string(json, "primary_release", report->primary_release);
+    (void)snprintf(text, sizeof(text), "%016" PRIx64, report->line);
+    json_string(json, "followed_line", report->line != 0 ? text : "");
+    standby_write_drill(report->drill, json);
+    json_object_end(json);
+}
+
+void standby_write(const Weir__ArchiveStatus *status, struct json *json)
+{
+    const Weir__SiteHome *home = status->site != NULL ? status->site->home : NULL;
+    json_string(json, "site", home != NULL ? home->name : "");
+    standby_write_drill(home != NULL ? home->drill : NULL, json);
+    if (status->own_report != NULL) {
+        standby_write_report(status, "standby", status->own_report, json);
+    } else {
+        json_null(json, "standby");
+    }
+    json_array_begin(json, "sites");
+    for (size_t i = 0; i < status->n_reports; i++) {
+        standby_write_report(status, NULL, status->reports[i], json);
+    }
+    json_array_end(json);
+}
+
+/* ---- findings ---- */
+
+/* A standby's trouble costs the primary's clients nothing yet, so there it is only a warning. */
+static void judge_standby(struct judge *judge, const Weir__ArchiveStatus *status,
+                          const Weir__SiteReport *report, enum severity severity)
+{
+    char text[SITE_TEXT_BYTES];
+    const char *name = report->name;
+    if (standby_is_silent(status, report)) {
+        judge_duration(status->time_ms - report->time_ms, text);
+        judge_add(
+            judge, ABOUT(CODE(standby_silent), "cluster", "", SITE_STATUS_COMMAND), severity,
+            "check its controllers, its weir-archivist and their way to the store; if it is gone for good: weirctl site forget NAME",
+            "the standby %s has not reported for %s", name, text);
+        return;
+    }
+    if (report->is_too_old) {
+        judge_add(judge, ABOUT(CODE(standby_too_old), "cluster", "", SITE_STATUS_COMMAND), severity,
+                  "upgrade the standby, and in future upgrade it first",
+                  "the standby %s runs release %s, and the primary %s", name, report->release,
+                  report->primary_release);
+    }
+    if (report->obstacle[0] != '\0') {
+        judge_add(judge, ABOUT(CODE(standby_not_ready), "cluster", "", SITE_STATUS_COMMAND),
+                  severity, "remove the cause: the standby checks again by itself",
+                  "the standby %s could not take over: %s", name, report->obstacle);
+    }
+    if (report->is_behind) {
+        judge_duration(report->behind_ms, text);
+        judge_add(
+            judge, ABOUT(CODE(standby_behind), "cluster", "", SITE_STATUS_COMMAND), severity,
+            "check the primary and its archive; if the primary is lost: weirctl site takeover at the standby",
+            "the standby %s finds nothing newer than %s ago in the archive", name, text);
+    }
+    if (report->drill != NULL && report->drill->failure[0] != '\0') {
+        judge_add(judge, ABOUT(CODE(standby_drill_failed), "cluster", "", SITE_STATUS_COMMAND),
+                  WARNING, "remove the cause, and run weirctl site drill at the standby again",
+                  "the last drill of the standby %s has failed: %s", name, report->drill->failure);
+    }
+}
+
+void judge_standbys(struct judge *judge, const Weir__ArchiveStatus *status)
+{
+    Weir__Site__Fence fence = status->site != NULL ? status->site->fence : SITE_FENCE(OPEN);
+    if (fence == SITE_FENCE(DRILL)) {
+        judge_add(judge, ABOUT(CODE(site_in_drill), "cluster", "", SITE_STATUS_COMMAND), WARNING,
+                  "when you have seen enough: weirctl site follow",
+                  "this standby runs a drill: it takes no writes, and delivers nothing");
+    }
+    if (status->own_report != NULL) {
+        judge_standby(judge, status, status->own_report, PROBLEM);
+        return;
+    }
+    for (size_t i = 0; i < status->n_reports && fence != SITE_FENCE(REPLACED); i++) {
+        if (status->reports[i]->role != SITE_ROLE(PRIMARY)) {
+            judge_standby(judge, status, status->reports[i], WARNING);
+        }
+    }
+}

@@ -1,0 +1,27 @@
+/* The files by which a controller starts over with its site (docs/internals/archive.md, A71):
+ *
+ *   site-ID.state   the state of the start with that ID, as weir-archivist fetch-state would write it
+ *   site-next       a SiteStart that this controller is ready for
+ *   site-decided    the same file, once the start is decided
+ *   site-start      the same file, once the former log is set aside
+ *
+ * Any thread. Blocks. All errors are IO or CORRUPT. */
+#pragma once
+
+#include <limits.h>
+
+#include "base/status.h"
+#include "proto/schema/metadata.pb-c.h"
+
+void site_files_state_path(const char *dir, uint64_t id, char out[PATH_MAX]);
+
+/* Stores `site-next`, and the synced file `state` as its state unless that is NULL. */
+NODISCARD enum status site_files_stage(const char *dir, const Weir__SiteStart *start,
+                                       const char *state, struct error *error);
+/* The ID in `site-next`, or 0. */
+uint64_t site_files_staged_id(const char *dir);
+NODISCARD enum status site_files_decide(const char *dir, struct error *error);
+
+/* Before the controller opens: sets the log aside if a start is decided. *out is the start that the
+ * directory began with, for the caller to free, or NULL. */
+NODISCARD enum status site_files_open(const char *dir, Weir__SiteStart **out, struct error *error);
