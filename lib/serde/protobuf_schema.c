@@ -5,6 +5,7 @@
 #include "base/array.h"
 #include "base/cleanup.h"
 #include "base/text.h"
+#include "lib/serde/protobuf_descriptor.h"
 #include "lib/serde/protobuf_text.h"
 #include "lib/serde/types.h"
 
@@ -436,6 +437,23 @@ static struct serde_type *protobuf_read_file(struct protobuf_parser *p, struct s
     return p->c->status == STATUS_OK ? body.type : NULL;
 }
 
+static struct serde_type *protobuf_read_file_or_descriptor(struct protobuf_parser *p,
+                                                           struct serde_reference file)
+{
+    AUTO(buf_release) struct buf text = {0};
+    enum status status = protobuf_descriptor_to_text(file.text, &text);
+    if (status == STATUS_INVALID) {
+        (void)compiler_fail(p->c, "it is neither a .proto file nor a descriptor in base64");
+        return NULL;
+    }
+    file.text = status == STATUS_OK ? arena_copy(&p->c->scratch, buf_bytes(&text)) : file.text;
+    if (status == STATUS_NO_MEMORY || file.text.data == NULL) {
+        (void)compiler_lacks_memory(p->c);
+        return NULL;
+    }
+    return protobuf_read_file(p, file);
+}
+
 /* ---- names ---- */
 
 /* From the innermost scope outwards. NULL: there is none. */
@@ -535,7 +553,7 @@ static bool protobuf_read_files(struct protobuf_parser *p)
     }
     for (size_t i = 0; i < c->count; i++) {
         p->is_main = i == 0;
-        struct serde_type *file = protobuf_read_file(p, c->texts[i]);
+        struct serde_type *file = protobuf_read_file_or_descriptor(p, c->texts[i]);
         if (file == NULL) {
             return false;
         }

@@ -29,7 +29,7 @@ struct serde_reference {
 
 struct serde_schema;
 
-/* The texts are copied. Protobuf's is the text of a .proto file; Google's well-known types and
+/* The texts are copied. Protobuf's is a .proto file, or its descriptor in base64; Google's well-known types and
  * confluent.type.Decimal need no reference. INVALID or TOO_LARGE with a message; NO_MEMORY. */
 NODISCARD enum status serde_compile(enum serde_format format, struct bytes text,
                                     const struct serde_reference *references, size_t count,

@@ -298,6 +298,8 @@ def serde_seeds():
         texts = [text if isinstance(text, str) else json.dumps(text, separators=(",", ":")) for text in (schema, reference)]
         write("serde", name, (language + "\0".join(texts) + "\0").encode() + header + payload)
 
+    seed("proto-descriptor", "P", "EgFwIiQKAU0SCQoBYRgBKAVIABIPCgFlGAIgAygOMgQucC5FGgMKAU4qCgoBRRIFCgFYEABiBnByb3RvMw==", "", b"\0\x08\x01\x10\0")
+
     decimal = {"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": 2}
     seed("avro-scalars", "A", record("a.R", b="boolean", f="float", d="double", m=decimal, t={"type": "long", "logicalType": "timestamp-micros"},
                                      e={"type": "enum", "name": "E", "symbols": ["X"]},

@@ -216,6 +216,7 @@ OTHERS = {
     ("docs/operating/disks.md", "data-dir"): "a broker's configuration: tests/integration/disks.py",
     ("docs/using/from-aws.md", "account-id"): "needs a new cluster: tests/system/test_moving.py",
     ("docs/using/from-aws.md", "# usage"): "needs KCL: tests/system/test_moving.py",
+    ("docs/using/schemas.md", ""): "needs a schema registry: tests/system/test_real_registry.py",
     ("docs/using/edge.md", ""): "needs two clusters: tests/system/test_edge.py",
     ("docs/using/iceberg.md", ""): "needs a catalog and readers: tests/system/test_iceberg_api.py",
     ("docs/reference/sql-updates.md", "warning: the update drains"): "is output: tests/system/test_sql_closed.py",
@@ -249,7 +250,8 @@ OTHERS = {
     ("docs/operating/iam.md", "weirctl iam denied"): "tells what somebody has done for days: tests/integration/iam.py",
 }
 # These show an output, but need a second cluster. tests/system/test_site.py and test_edge.py type them.
-TYPED_ELSEWHERE = [("docs/operating/restore.md", "weirctl site lost"), ("docs/using/edge.md", "weir get all-readings")]
+TYPED_ELSEWHERE = [("docs/using/schemas.md", "weirctl delivery schema infer"),
+                   ("docs/operating/restore.md", "weirctl site lost"), ("docs/using/edge.md", "weir get all-readings")]
 
 
 class Reader:

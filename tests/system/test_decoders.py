@@ -1,4 +1,5 @@
 """Avro's and Protobuf's own libraries write and read generated values of generated schemas. Weir must read the same."""
+import base64
 import datetime
 import decimal
 import io
@@ -341,5 +342,7 @@ def test_protobuf_is_read_as_its_library_reads_it(decode, tmp_path, seed):
             payload = rng.choice([b"", unknown]).join(part.SerializeToString() for part in parts)
             records.append(rng.choice([CONFLUENT + indexes + payload, glue(bytes([in_glue.index("shop.orders." + name)]) + payload, rng)]))
             expected.append(proto_expected(kind.FromString(payload)))
-        for ours, theirs in zip(decode("PROTOBUF", texts, records), expected):
-            assert ours == theirs, texts
+        descriptors = [base64.b64encode(pool.FindFileByName(name).serialized_pb).decode() for name in ("main.proto", "common.proto")]
+        for schemas in texts, descriptors:
+            for ours, theirs in zip(decode("PROTOBUF", schemas, records), expected):
+                assert ours == theirs, texts

@@ -8,6 +8,7 @@ import json
 import os
 import pathlib
 import subprocess
+import sys
 import urllib.request
 
 import maven
@@ -26,6 +27,7 @@ from harness.iceberg import Lakehouse, in_order
 from harness.kafka_tools import java_tool
 from harness.postgres import Postgres, free_port
 from harness.registry import Registry, avro_record
+from markdown import blocks
 
 pytestmark = pytest.mark.cluster(kafka=True, controllers=1, deliveries=1)
 CONFLUENT_API = "/apis/ccompat/v6"
@@ -218,3 +220,13 @@ def test_debezium_in_avro_keeps_an_iceberg_table_equal_to_its_source(rig, reader
     assert types_of(readers, table) == {"id": "int", "customer": "string", "total": "decimal(9,2)", "day": "date", "at": "timestamptz",
                                         "photo": "binary", "weight": "double"}
     assert rig.cluster.json("weirctl", "delivery", "describe", "orders")["counts"]["rejected"] == 0
+
+
+def test_the_guide(rig, readers, kafka, apicurio):
+    create, produce, infer, output = (block.text.replace("http://registry.example:8081", apicurio + CONFLUENT_API)
+                                      for block in blocks("docs/using/schemas.md"))
+    kafka.create_topic(name="users")
+    rig.cluster.run("bash", "-ec", f"cd {rig.cluster.dir}\n{create}")
+    rig.cluster.run(sys.executable, "-c", f"settings = {kafka.librdkafka()}\n{produce}")
+    wait_for_rows(rig, readers, f"{rig.cluster.dir}/tables/shop/users", [{"id": 2, "score": None, "credit": "19.90"}])
+    assert rig.cluster.run("bash", "-ec", infer).stdout == output

@@ -18,6 +18,7 @@ const BLANK = {
   from: "",
   interval: "",
   through: "",
+  registry: "",
   backup: "",
   backup_bucket: "",
   bucket: "",
@@ -68,7 +69,7 @@ function argsOf(type: string, values: Values) {
   return {
     name,
     stream,
-    ...(type === "function" ? { invoke: target } : { target, through }),
+    ...(type === "function" ? { invoke: target } : { target, through, registry: values.registry }),
     ...(place && { [place]: values[place] }),
     ...(storesObjects(type) ? { prefix, compression, partition, columns } : { backup, backup_bucket }),
     ...(hasKeys(type) && { columns, unique_keys: values.unique_keys, metadata: values.metadata }),
@@ -148,7 +149,7 @@ function Fields({ form, type, targets }: FormProps & { type: string; targets: Ta
       <Field label="Name" required {...bind("name")} />
       <div className="fields">
         <StreamField required {...bind("stream")} />
-        <Field label="Target" required suggestions={named(() => true)} {...bind("target")} />
+        <Field label="Target" required suggestions={named((other) => other !== "registry")} {...bind("target")} />
         {place && <Field label={place[1]} required {...bind(place[0])} />}
       </div>
       {hasKeys(type) && <TableFields form={form} type={type} />}
@@ -165,6 +166,14 @@ function Fields({ form, type, targets }: FormProps & { type: string; targets: Ta
               placeholder="none"
               suggestions={named((other) => other === "function")}
               {...bind("through")}
+            />
+          )}
+          {type !== "function" && (
+            <Field
+              label="Decode with a schema registry"
+              placeholder="none"
+              suggestions={named((other) => other === "registry")}
+              {...bind("registry")}
             />
           )}
           {storesObjects(type) ? (

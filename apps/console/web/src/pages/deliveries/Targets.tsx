@@ -16,6 +16,7 @@ const TYPES: Record<string, string> = {
   splunk: "Splunk",
   http: "HTTP endpoint",
   function: "Function",
+  registry: "Schema registry",
 };
 
 export const typeOf = ({ target }: Target) => target.type ?? "folder";
@@ -39,7 +40,7 @@ const BLANK = {
   oauth_scope: "",
   signing_name: "",
 };
-const WITH_USER = ["postgres", "redshift", "search"];
+const WITH_USER = ["postgres", "redshift", "search", "registry"];
 const DATABASES = ["postgres", "redshift"];
 const ENCRYPTIONS = {
   none: "The bucket's default",
@@ -198,8 +199,11 @@ export function CreateTarget() {
 }
 
 /** Names a setting that the form has no field for, and so would remove. */
-function checkReplaceable({ target: { authority, type, region } }: Target): string | undefined {
-  const lost = (authority && "CA certificate") || (type === "search" && region && "AWS signature");
+function checkReplaceable({ target: { authority, type, region, rejects_unknown_ids } }: Target): string | undefined {
+  const lost =
+    (authority && "CA certificate") ||
+    ((type === "search" || type === "registry") && region && "AWS signature") ||
+    (rejects_unknown_ids && "rule for unknown IDs");
   return lost ? `This form cannot keep the target's ${lost}. Use weirctl delivery target update.` : undefined;
 }
 
