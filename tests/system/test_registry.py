@@ -10,7 +10,7 @@ import pytest
 from confluent_kafka import Producer
 
 from delivery_trouble import Rig
-from harness import policy, unique, wait_until
+from harness import Subscriber, policy, unique, wait_until
 from harness.iceberg import Lakehouse
 from harness.postgres import Postgres
 from harness.registry import Registry, avro, avro_record, confluent_header
@@ -135,6 +135,29 @@ def test_glue(flow):
     assert flow.lines() == [note(1), note(2)]
 
 
+def test_glue_with_the_workers_credentials(flow, tmp_path):
+    (file := tmp_path / "credentials").write_text(
+        f"[{flow.name}]\nendpoint_url = {flow.registry.url}\naws_access_key_id = glue\naws_secret_access_key = glue-secret\n")
+    flow.rig.cluster.configure("delivery-1", f"credentials-file = {file}")
+    flow.define("--region", "eu-west-1", "--worker-credentials", verb="update")
+    flow.put(flow.registry.add_to_glue(ID_AND_NOTE) + avro(1, "n1"))
+    flow.deliver("lake")
+    flow.counts(1)
+
+
+def test_a_function_gets_json_and_the_backup_the_original(flow):
+    def transform(request):
+        return 200, {"records": [{"recordId": one["recordId"], "result": "Ok", "data": base64.b64encode(base64.b64decode(one["data"]).upper()).decode()}
+                                 for one in request.json()["records"]]}
+    flow.put(record := flow.registry.add(ID_AND_NOTE) + avro(1, "n1"))
+    with Subscriber(transform) as function:
+        flow.rig.ctl("target", "create", f"{flow.name}-upper", "--function", function.url)
+        flow.deliver("lake", "--through", f"{flow.name}-upper", "--backup", "lake", "--backup-prefix", f"{flow.name}-all/", "--backup-all")
+        flow.counts(1)
+    assert flow.lines() == [{"ID": 1, "NOTE": "N1"}]
+    assert [path.read_bytes() for path in (flow.rig.lake / f"{flow.name}-all").rglob("*") if path.is_file()] == [record + b"\n"]
+
+
 def test_stated_types_reach_iceberg_and_follow_the_schema(flow, readers):
     flow.put(flow.registry.add(ORDER) + AN_ORDER)
     flow.deliver("directory")
@@ -253,6 +276,20 @@ def test_an_outage_means_waiting(flow):
     flow.registry.outage = None
     flow.counts(4)
     assert flow.lines() == [note(number) for number in range(1, 5)] and not flow.errors()
+
+
+def test_a_worker_keeps_its_schemas_while_the_controller_restarts(flow):
+    known, new = flow.registry.add(ID_AND_NOTE), flow.registry.add(ID_AND_NOTE)
+    flow.put(known + avro(1, "n1"))
+    flow.deliver("lake")
+    flow.counts(1)
+    flow.registry.outage = 503
+    for verb in "kill", "start":
+        flow.rig.cluster.local(verb, "controller-1")
+    flow.put(known + avro(2, "n2"), new + avro(3, "n3"))
+    wait_until(lambda: flow.lines() == [note(1), note(2)], 60, flow.lines)
+    flow.registry.outage = None
+    wait_until(lambda: flow.lines() == [note(1), note(2), note(3)], 60, flow.lines)
 
 
 def test_no_failure_of_the_registry_rejects_a_record(flow):
