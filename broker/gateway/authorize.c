@@ -97,6 +97,7 @@ struct access_caller gateway_caller(struct gateway_request *r)
                                           .token = r->caller.token,
                                           .write_parameters = write_input,
                                           .input = r,
+                                          .changed = {r->changed[0], r->changed[1]},
                                           .account = gateway_account(r->gateway),
                                           .region = r->caller.region,
                                           .source = r->http->source,

@@ -62,6 +62,7 @@ struct gateway_request {
     size_t tag_count;
     const struct iam_fact *facts; /* the service's condition keys */
     size_t fact_count;
+    const char *changed[2]; /* for the audit log, as in struct rights_request */
 
     /* Read only. */
     struct controller_call *controller_call; /* the latest */

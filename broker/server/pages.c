@@ -7,6 +7,8 @@
 #include "base/trace.h"
 #include "broker/server/metrics.h"
 #include "broker/server/server_internal.h"
+#include "lib/access/subject.h"
+#include "lib/team/team.h"
 #include "proto/schema/site_rules.h"
 
 /* ---- readiness ---- */
@@ -284,6 +286,30 @@ static void on_hang_up(uv_signal_t *handle, int signal_number)
     }
 }
 
+/* As db_owner() of the controllers, from what a broker knows. NULL: it has none. */
+static const Weir__Team *team_of_request(const struct route *route,
+                                         const struct rights_request *request)
+{
+    const Weir__ClusterSettings *settings = route_settings(route);
+    struct access_subject subject;
+    if (settings == NULL || settings->n_teams == 0) {
+        return NULL;
+    }
+    access_subject_of(request, &subject);
+    const struct route_stream *stream =
+        subject.kind == ARN_STREAM ? route_stream_by_name(route, subject.name) : NULL;
+    if (stream != NULL && stream->attributes != NULL) {
+        return team_of_stream(settings, subject.name, stream->attributes);
+    }
+    if (!subject.has_own_name) {
+        return NULL;
+    }
+    bool is_new = request->resource_tag_count == 0;
+    size_t count = is_new ? request->request_tag_count : request->resource_tag_count;
+    return team_of(settings, subject.name, is_new ? request->request_tags : request->resource_tags,
+                   subject.is_decided ? count : 0);
+}
+
 /* Each loop counts repeated uses by itself, so that requests take no lock. The limit on lines about
  * denials is the broker's. */
 void server_audit(void *context, const struct rights_request *request,
@@ -292,12 +318,15 @@ void server_audit(void *context, const struct rights_request *request,
     struct server_loop *l = context;
     struct server *s = l->server;
     struct json line = {.compact = true};
+    struct rights_request noted = *request;
+    const Weir__Team *team = team_of_request(l->view.route, request);
+    noted.team = team == NULL ? NULL : team->name;
     bool is_due;
     if (decision->is_allowed) {
-        is_due = rights_journal_take(l->journal, request, decision, &line);
+        is_due = rights_journal_take(l->journal, &noted, decision, &line);
     } else {
         lock_acquire(&s->denials_lock);
-        is_due = rights_journal_take(s->denials, request, decision, &line);
+        is_due = rights_journal_take(s->denials, &noted, decision, &line);
         lock_release(&s->denials_lock);
     }
     if (is_due && !l->closing) {

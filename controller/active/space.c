@@ -149,9 +149,11 @@ static void add_former_backlogs(struct page *page, const Weir__Space__Log *log)
     }
 }
 
+/* A team's people may list all queues and topics, but do not see what other teams store. */
 static bool may_list(struct page *page, const struct session_call *call, enum access_rule rule)
 {
-    return rights_probe(page->c, call, rule,
+    return rights_see_team(page->c, call, "*") &&
+           rights_probe(page->c, call, rule,
                         (struct access_resource){.kind = access_kind(rule), .name = "*"});
 }
 

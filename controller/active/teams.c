@@ -6,6 +6,7 @@
 #include "base/minmax.h"
 #include "base/stream_name.h"
 #include "controller/active/flows.h"
+#include "controller/context/rights.h"
 #include "controller/core/team_rate.h"
 #include "lib/team/team.h"
 
@@ -300,7 +301,9 @@ void handle_teams(struct controller *c, struct session_call *call, Weir__Empty *
     sum_up(c);
     for (size_t i = 0; i < own(c)->count; i++) {
         uses[i] = use_of(c, i);
-        pointers[reply.n_teams++] = &uses[i];
+        if (rights_see_team(c, call, uses[i].team->name)) {
+            pointers[reply.n_teams++] = &uses[i];
+        }
     }
     reply_message(call, &reply.base);
 }

@@ -2,6 +2,7 @@
 #include "base/cleanup.h"
 #include "base/minmax.h"
 #include "controller/active/usage.h"
+#include "controller/context/rights.h"
 #include "controller/state/db/usage.h"
 
 enum { REPORT_READ_ROWS = 20000, REPORT_SHEET_ROWS = 4000 }; /* after which a page ends */
@@ -87,7 +88,9 @@ void usage_reply(struct controller *c, struct session_call *call, const Weir__Ge
         page.like.name = in->without_names ? page.like.name : resource.name;
         page.like.team = resource.team;
         page.read_rows += 4; /* for the searches */
-        read_period(c->db, resource.id, &stored, &page);
+        if (rights_see_usage(c, call, resource.team)) {
+            read_period(c->db, resource.id, &stored, &page);
+        }
         if (page.read_rows >= REPORT_READ_ROWS || page.sheet.count >= REPORT_SHEET_ROWS) {
             reply.next = resource.id;
         }

@@ -264,6 +264,23 @@ bool rights_see_application(struct controller *c, const struct session_call *cal
     return !arena.failed && access_shows_application(&caller, &application);
 }
 
+bool rights_see_team(struct controller *c, const struct session_call *call, const char *name)
+{
+    char source[NET_SOURCE_BYTES];
+    if (call->caller.role != RPC_ROLE_USER) {
+        return true;
+    }
+    const struct access_caller caller = rights_caller_of(c, call, source);
+    return access_shows_team(&caller, name);
+}
+
+bool rights_see_usage(struct controller *c, const struct session_call *call, const char *team)
+{
+    const struct access_resource own = {.kind = ARN_TEAM, .name = team};
+    return rights_probe(c, call, ACCESS_weir_ReadUsage, access_cluster) ||
+           (team[0] != '\0' && rights_probe(c, call, ACCESS_weir_ReadTeamUsage, own));
+}
+
 /* ---- the metadata ---- */
 
 static bool hides_policies(const struct session_call *call)

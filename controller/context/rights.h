@@ -28,6 +28,10 @@ bool rights_probe(struct controller *c, const struct session_call *call, enum ac
                   struct access_resource resource);
 bool rights_see_application(struct controller *c, const struct session_call *call,
                             const char *name);
+/* `name` is "*" for all teams. */
+bool rights_see_team(struct controller *c, const struct session_call *call, const char *name);
+/* `team` is "" for the usage that belongs to no team. */
+bool rights_see_usage(struct controller *c, const struct session_call *call, const char *team);
 
 /* requests.c of controller/gateway: how sessions find signing keys. */
 extern const struct session_keys controller_session_keys;

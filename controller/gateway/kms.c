@@ -9,6 +9,7 @@
 #include "controller/gateway/key_pairs.h"
 #include "controller/gateway/requests.h"
 #include "controller/state/secret/secret.h"
+#include "lib/access/access.h"
 #include "proto/schema/command_version.h"
 #include "proto/schema/in_arena.h"
 
@@ -166,6 +167,12 @@ NODISCARD static enum status submit(struct aws_request *r, struct kms_call *call
     if (status != STATUS_OK) {
         free(u);
         return status;
+    }
+    if (call->command.action == WEIR__RING_CONTROL__ACTION__CREATE) {
+        /* The decision was about "*", because the key had no ID yet. */
+        access_note(&(struct access_caller){.rights = call->rights, .by = call->by},
+                    access_action(ACCESS_kms_CreateKey),
+                    &(struct access_resource){.kind = ARN_KEY, .name = call->command.key});
     }
     return STATUS_OK;
 }

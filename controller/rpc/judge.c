@@ -7,7 +7,6 @@
 #include "controller/active/active.h"
 #include "controller/core/lease/lease.h"
 #include "controller/rpc/judgment.h"
-#include "lib/iam/rights/parameters.h"
 #include "proto/schema/kafka_groups.h"
 #include "proto/schema/site_rules.h"
 
@@ -54,6 +53,21 @@ static bool judge_companion_tables(struct judgment *j, const struct access_resou
     return judge_no_more(j, ACCESS_AFFECTED);
 }
 
+/* Its permission is the one that consumers use all day, so the change gets a record of its own. */
+static bool judge_adoption(struct judgment *j, const Weir__AppControl *in,
+                           struct access_resource own)
+{
+    bool is_allowed =
+        judge_rule(j, ACCESS_weir_AdoptApplication, own) &&
+        judge_resource(j, ACCESS_SOURCE,
+                       rights_resource(j->c, ARN_APPLICATION, in->adopted, j->arena)) &&
+        judge_checkpoints(j, in->application);
+    if (is_allowed || j->task != JUDGE_DECIDES) {
+        access_note(&j->caller, "weir:AdoptApplication", &own);
+    }
+    return is_allowed;
+}
+
 static bool judge_app_control(struct judgment *j, const Weir__AppControl *in)
 {
     const struct access_resource own =
@@ -72,10 +86,7 @@ static bool judge_app_control(struct judgment *j, const Weir__AppControl *in)
         return judge_rule(j, ACCESS_weir_DeleteApplication, own) &&
                judge_companion_tables(j, &own) && judge_checkpoints(j, in->application);
     case WEIR__APP_CONTROL__ACTION__ADOPT:
-        return judge_rule(j, ACCESS_weir_AdoptApplication, own) &&
-               judge_resource(j, ACCESS_SOURCE,
-                              rights_resource(j->c, ARN_APPLICATION, in->adopted, j->arena)) &&
-               judge_checkpoints(j, in->application);
+        return judge_adoption(j, in, own);
     case WEIR__APP_CONTROL__ACTION__NONE:
     case _WEIR__APP_CONTROL__ACTION_IS_INT_SIZE:
         break;
@@ -133,6 +144,22 @@ static bool judge_key_control(struct judgment *j, const Weir__KeyControl *in)
     return judge_reject(j, STATUS_INVALID, "the controllers do not know this action");
 }
 
+/* ---- usage ---- */
+
+/* The usage of one team is enough to ask: the handler leaves out the other teams' rows. */
+static bool judge_usage(struct judgment *j)
+{
+    const Weir__ClusterSettings *settings = watch_settings(j->c->watch);
+    bool sees_all = rights_probe(j->c, j->call, ACCESS_weir_ReadUsage, access_cluster);
+    for (size_t i = 0; !sees_all && i < settings->n_teams; i++) {
+        const struct access_resource team = {.kind = ARN_TEAM, .name = settings->teams[i]->name};
+        if (access_probe(&j->caller, ACCESS_weir_ReadTeamUsage, &team)) {
+            return judge_rule(j, ACCESS_weir_ReadTeamUsage, team);
+        }
+    }
+    return judge_rule(j, ACCESS_weir_ReadUsage, access_cluster);
+}
+
 /* ---- users ---- */
 
 static bool judge_request(struct judgment *j, const void *in)
@@ -172,24 +199,13 @@ static bool judge_request(struct judgment *j, const void *in)
         return judge_queue_control(j, in);
     case RPC_TOPIC_CONTROL:
         return judge_topic_control(j, in);
+    case RPC_USAGE:
+        return judge_usage(j);
     case RPC_RIGHTS_CONTROL:
         return judge_no_more(j, ACCESS_OWN); /* decided where the requests of the IAM API are */
     default:
         return judge_rule(j, ACCESS_NO_RULE, access_cluster);
     }
-}
-
-/* For the audit log. */
-struct call_input {
-    enum rpc_method method;
-    const ProtobufCMessage *message; /* may be NULL */
-};
-
-static void write_call_input(const void *input, struct json *out)
-{
-    const struct call_input *call = input;
-    json_string(out, "method", rpc_method_name(call->method));
-    parameters_write_message(call->message, out);
 }
 
 static bool allows_user(struct controller *c, struct session_call *call, const void *in)
@@ -205,9 +221,7 @@ static bool allows_user(struct controller *c, struct session_call *call, const v
                          .arena = &arena,
                          .caller = rights_caller_of(c, call, source),
                          .pending = 1u << ACCESS_OWN};
-    const struct call_input input = {call->method, in};
-    j.caller.by.write_parameters = write_call_input;
-    j.caller.by.input = &input;
+    judge_describe_call(&j, in);
     if (!(method.check == ACCESS_BY_REQUEST ? judge_request(&j, in)
                                             : judge_rule(&j, method.rule, access_cluster))) {
         return false;
@@ -248,14 +262,12 @@ static void note_administrator(struct controller *c, struct session_call *call, 
     }
     AUTO(arena_release) struct arena arena = {.limit = ARENA_REQUEST_LIMIT};
     char source[NET_SOURCE_BYTES];
-    const struct call_input input = {call->method, in};
     struct judgment j = {.c = c,
                          .call = call,
                          .arena = &arena,
                          .caller = rights_caller_of(c, call, source),
                          .task = JUDGE_NOTES};
-    j.caller.by.write_parameters = write_call_input;
-    j.caller.by.input = &input;
+    judge_describe_call(&j, in);
     bool needs_nothing =
         method.check == ACCESS_BY_REQUEST
             ? judge_request(&j, in)

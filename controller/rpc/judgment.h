@@ -10,6 +10,7 @@
 struct judgment {
     struct controller *c;
     struct session_call *call;
+    const void *in; /* its request; may be NULL */
     struct arena *arena;
     struct access_caller caller;
     enum access_rule rule;
@@ -18,6 +19,9 @@ struct judgment {
      * to the audit log; then all functions return false, and none rejects. */
     enum { JUDGE_DECIDES, JUDGE_NOTES, JUDGE_HAS_NOTED } task;
 };
+
+/* Before any decision: gives the audit log the call's parameters, and what it changes. */
+void judge_describe_call(struct judgment *j, const void *in);
 
 /* Picks a rule, or a further one, and decides its own resource. */
 bool judge_rule(struct judgment *j, enum access_rule rule, struct access_resource own);

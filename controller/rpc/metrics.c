@@ -1,10 +1,13 @@
 /* A controller's metrics: docs/reference/metrics.md has them all. And whether it is ready. */
 #include <stdio.h>
 
+#include "base/cleanup.h"
 #include "controller/active/kafka_groups.h"
 #include "controller/active/stamps.h"
 #include "controller/rpc/internal.h"
 #include "controller/state/db/kafka_groups.h"
+#include "controller/state/db/owner.h"
+#include "lib/access/subject.h"
 #include "lib/risk/risk.h"
 #include "proto/schema/cluster_limits.h"
 
@@ -312,13 +315,29 @@ static const char *why_unready(void *context, char why[PROCESS_WHY_BYTES])
     return has_all_voters(c, &raft, why) ? NULL : "majority_at_risk";
 }
 
+static const char *team_of_request(struct controller *c, const struct rights_request *request,
+                                   struct arena *arena)
+{
+    const Weir__ClusterSettings *settings = watch_settings(c->watch);
+    struct access_subject subject;
+    if (settings == NULL || settings->n_teams == 0) {
+        return NULL;
+    }
+    access_subject_of(request, &subject);
+    const Weir__Team *team = db_owner(c->db, settings, subject.kind, subject.name, arena).team;
+    return team == NULL ? NULL : team->name;
+}
+
 /* Who may do what, and did. */
 static void note_decision(void *context, const struct rights_request *request,
                           const struct iam_decision *decision)
 {
     struct controller *c = context;
     struct json line = {.compact = true};
-    if (rights_journal_take(c->node->journal, request, decision, &line)) {
+    AUTO(arena_release) struct arena arena = {0};
+    struct rights_request noted = *request;
+    noted.team = team_of_request(c, request, &arena);
+    if (rights_journal_take(c->node->journal, &noted, decision, &line)) {
         audit_write(c->node->process.audit, buf_bytes(&line.out));
     }
     json_release(&line);

@@ -143,7 +143,10 @@ bool access_shows_consumers(const struct access_caller *caller,
 bool access_shows_application(const struct access_caller *caller,
                               const struct access_resource *application);
 bool access_shows_table(const struct access_caller *caller, const struct access_resource *table);
-/* Metrics with the label of a stream, a table or an application (which is also the namespace of KCL's
+/* Whether the caller sees a team's quotas and findings: with weir:DescribeCluster those of every team,
+ * and otherwise with weir:DescribeTeam on this team. */
+bool access_shows_team(const struct access_caller *caller, const char *name);
+/* Metrics with the label of a team, a stream, a table or an application (which is also the namespace of KCL's
  * metrics) need a permission on it. `stream` is the one named `value`, or NULL. Conditions see
  * no tags of the other two. */
 bool access_shows_label(const struct access_caller *caller, const char *label, const char *value,

@@ -23,6 +23,8 @@ static const struct {
     [ARN_APPLICATION] = {"arn:aws:weir:", ":application/", false},
     [ARN_TARGET] = {"arn:aws:weir:", ":target/", false},
     [ARN_SCHEMA] = {"arn:aws:weir:", ":schema/", false},
+    [ARN_TEAM] = {"arn:aws:weir:", ":team/", false},
+    [ARN_WEIR] = {"arn:aws:weir:", ":", false},
     [ARN_KEY] = {"arn:aws:kms:", ":key/", false},
     [ARN_KMS] = {"arn:aws:kms:", ":", false},
     [ARN_ROLE] = {"arn:aws:iam:", ":role/", true},
@@ -47,6 +49,32 @@ char *arn_format(struct arn_scope scope, enum arn_kind kind, const char *name, c
     }
     out[size] = '\0';
     return out;
+}
+
+/* What follows the region and the account, with the colon before it. NULL: `arn` is shorter. */
+static const char *after_account(const char *arn, const char *service)
+{
+    const char *account = strchr(arn + strlen(service), ':');
+    return account == NULL ? NULL : strchr(account + 1, ':');
+}
+
+enum arn_kind arn_split(const char *arn, char out_name[ARN_BYTES])
+{
+    out_name[0] = '\0';
+    for (enum arn_kind kind = ARN_CLUSTER + 1; kind < ARN_KINDS; kind++) {
+        const char *service = kinds[kind].service, *prefix = kinds[kind].prefix;
+        const char *rest =
+            strncmp(arn, service, strlen(service)) == 0 ? after_account(arn, service) : NULL;
+        if (rest != NULL && strncmp(rest, prefix, strlen(prefix)) == 0) {
+            const char *name = rest + strlen(prefix);
+            const char *ends = kind == ARN_STREAM || kind == ARN_TABLE ? "/"
+                               : kind == ARN_TOPIC                     ? ":"
+                                                                       : "";
+            (void)snprintf(out_name, ARN_BYTES, "%.*s", (int)strcspn(name, ends), name);
+            return strcmp(name, "*") == 0 ? ARN_CLUSTER : kind;
+        }
+    }
+    return ARN_CLUSTER;
 }
 
 char *arn_of_queue(struct arn_scope scope, const Weir__QueueRow *row, char out[ARN_BYTES])

@@ -22,6 +22,8 @@ enum arn_kind {
     ARN_APPLICATION,  /* weir:application/NAME */
     ARN_TARGET,       /* weir:target/NAME */
     ARN_SCHEMA,       /* weir:schema/NAME */
+    ARN_TEAM,         /* weir:team/NAME */
+    ARN_WEIR,         /* weir:NAME, such as "broker/broker-1". Only audit records have these */
     ARN_KEY,          /* kms:key/ID */
     ARN_KMS,          /* kms:NAME, where NAME is "key/ID" or "alias/NAME" */
     ARN_ROLE,         /* iam:role/NAME, without a region */
@@ -40,6 +42,10 @@ char *arn_format(struct arn_scope scope, enum arn_kind kind, const char *name, c
 char *arn_of_queue(struct arn_scope scope, const Weir__QueueRow *row, char out[ARN_BYTES]);
 char *arn_of_consumer(struct arn_scope scope, const char *stream, const char *name,
                       uint64_t created_s, char out[ARN_BYTES]);
+
+/* The reverse of arn_format(). A consumer gives its stream, and an index its table. Returns
+ * ARN_CLUSTER, and an empty name, for "*" and for whatever else is not the ARN of one resource. */
+enum arn_kind arn_split(const char *arn, char out_name[ARN_BYTES]);
 
 /* arn_format() into an arena. "" if that has failed. */
 const char *arn_new(struct arena *arena, struct arn_scope scope, enum arn_kind kind,

@@ -23,22 +23,6 @@ static struct arn_scope scope_of(const struct access_caller *caller)
     return (struct arn_scope){caller->by.region, caller->by.account};
 }
 
-static const char *arn_of(struct arn_scope scope, const struct access_resource *r,
-                          char out[ARN_BYTES])
-{
-    if (r->arn != NULL) {
-        return r->arn;
-    }
-    if (r->queue != NULL) {
-        return arn_of_queue(scope, r->queue, out);
-    }
-    if (r->consumer != NULL) {
-        return arn_of_consumer(scope, r->name, r->consumer->name, r->consumer->created_s, out);
-    }
-    return r->kind == ARN_CONSUMER ? arn_of_consumer(scope, r->name, r->part, 0, out)
-                                   : arn_format(scope, r->kind, r->name, out);
-}
-
 /* ---- requests ---- */
 
 static void request_init(const struct check *c, const char *arn, struct rights_request *out)
@@ -375,7 +359,7 @@ enum access_verdict decide_decrypt(const struct access_caller *caller,
     struct check c = {.caller = caller,
                       .need = access_rules[ACCESS_weir_DecryptMessage].needs,
                       .resource = resource,
-                      .arn = arn_of(scope_of(caller), resource, arn),
+                      .arn = access_arn_of(caller, resource, arn),
                       .is_probe = caller->by.is_probe};
     c.why = why;
     return decide_key_use(&c, key);
@@ -386,6 +370,26 @@ enum access_verdict decide_decrypt(const struct access_caller *caller,
 static bool is_waived(const struct check *c)
 {
     return (c->need->flags & NEED_IF_TAGS) != 0 && c->caller->by.request_tag_count == 0;
+}
+
+/* The policies of teams name their queues over streams as "queue/STREAM/NAME". */
+static enum access_verdict decide_stream_queue(const struct check *c, struct rights_request by_id)
+{
+    char arn[ARN_BYTES];
+    by_id.changed[0] = arn_format(scope_of(c->caller), ARN_STREAM_QUEUE, c->resource->name, arn);
+    if (probe(c, by_id).why == IAM_MISSING) {
+        by_id.other_arn = arn;
+    }
+    return decide(c, &by_id);
+}
+
+/* A team's people have weir:DescribeStatus in place of weir:DescribeCluster. */
+static enum access_verdict decide_status(const struct check *c, const struct rights_request *whole)
+{
+    struct rights_request status = *whole;
+    status.action = access_action(ACCESS_weir_DescribeStatus);
+    bool has_only_status = probe(c, *whole).why == IAM_MISSING && probe(c, status).is_allowed;
+    return decide(c, has_only_status ? &status : whole);
 }
 
 static enum access_verdict decide_need(const struct check *c)
@@ -405,6 +409,12 @@ static enum access_verdict decide_need(const struct check *c)
     if (r->function_arn.size > 0) {
         request.facts = &function;
         request.fact_count = 1;
+    }
+    if (c->need == access_rules[ACCESS_weir_DescribeCluster].needs) {
+        return decide_status(c, &request);
+    }
+    if (r->kind == ARN_STREAM_QUEUE && r->queue != NULL) {
+        return decide_stream_queue(c, request);
     }
     return r->kind == ARN_CONSUMER                   ? decide_consumer(c, &request)
            : r->kind == ARN_FUNCTION                 ? decide_function(c, &request)
@@ -491,8 +501,8 @@ static enum access_verdict decide_as_owner(const struct check *c, enum arn_kind 
                 .tag_count = tagged.resource_tag_count,
                 .function_arn = c->resource->function_arn};
             return decide_need(&(struct check){c->caller, &need, &owner,
-                                               arn_of(scope_of(c->caller), &owner, arn),
-                                               c->is_probe, c->why});
+                                               access_arn_of(c->caller, &owner, arn), c->is_probe,
+                                               c->why});
         }
     }
     return ACCESS_ALLOWED;
@@ -527,7 +537,7 @@ static enum access_verdict decide_rule(struct check c, enum access_rule rule, en
         return ACCESS_DENIED;
     }
     enum access_verdict verdict = ACCESS_DENIED;
-    c.arn = arn_of(scope_of(c.caller), c.resource, arn);
+    c.arn = access_arn_of(c.caller, c.resource, arn);
     for (c.need = access_rules[rule].needs; c.need->action != NULL; c.need++) {
         if (c.need->role == role && c.need->kind == c.resource->kind) {
             verdict = decide_with_owner(&c);
@@ -559,21 +569,11 @@ bool access_probe(const struct access_caller *caller, enum access_rule rule,
     return decide_rule(c, rule, ACCESS_OWN) == ACCESS_ALLOWED;
 }
 
-void access_note(const struct access_caller *caller, const char *action,
-                 const struct access_resource *resource)
-{
-    char arn[ARN_BYTES];
-    struct rights_request request = caller->by;
-    request.action = action;
-    request.resource = arn_of(scope_of(caller), resource, arn);
-    rights_note_allowed(caller->rights, &request);
-}
-
 bool need_is_met(const struct access_caller *caller, const struct need *need,
                  const struct access_resource *resource)
 {
     char arn[ARN_BYTES];
-    const struct check c = {caller, need, resource, arn_of(scope_of(caller), resource, arn),
+    const struct check c = {caller, need, resource, access_arn_of(caller, resource, arn),
                             true,   NULL};
     return !is_hidden(resource) && decide_with_owner(&c) == ACCESS_ALLOWED;
 }

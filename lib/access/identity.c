@@ -10,9 +10,11 @@ static const struct {
     const char *prefix;
     enum arn_kind kind;
 } kinds[] = {
-    {"stream/", ARN_STREAM},           {"queue/", ARN_QUEUE},       {"topic/", ARN_TOPIC},
-    {"application/", ARN_APPLICATION}, {"delivery/", ARN_DELIVERY}, {"target/", ARN_TARGET},
-    {"schema/", ARN_SCHEMA},           {"sql/", ARN_SQL},           {"group/", ARN_GROUP},
+    {"stream/", ARN_STREAM},     {"queue/", ARN_QUEUE},
+    {"topic/", ARN_TOPIC},       {"application/", ARN_APPLICATION},
+    {"delivery/", ARN_DELIVERY}, {"target/", ARN_TARGET},
+    {"schema/", ARN_SCHEMA},     {"sql/", ARN_SQL},
+    {"group/", ARN_GROUP},       {"team/", ARN_TEAM},
 };
 
 static bool find_resource(const char *text, struct access_lookup lookup, struct arena *arena,

@@ -44,6 +44,10 @@ enum detail_id {
 };
 extern const struct access_implied access_details[DETAILS];
 
+/* Returns `out`, or the resource's own `arn`. */
+const char *access_arn_of(const struct access_caller *caller, const struct access_resource *r,
+                          char out[ARN_BYTES]);
+
 /* Whether policies allow one need, as a probe. */
 bool need_is_met(const struct access_caller *caller, const struct need *need,
                  const struct access_resource *resource);

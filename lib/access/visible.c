@@ -67,9 +67,21 @@ bool access_shows_application(const struct access_caller *caller,
            access_shows_table(caller, &table);
 }
 
+bool access_shows_team(const struct access_caller *caller, const char *name)
+{
+    const struct need all = {access_action(ACCESS_weir_DescribeCluster), ACCESS_OWN, ARN_CLUSTER,
+                             0};
+    return need_is_met(caller, &all, &access_cluster) ||
+           access_probe(caller, ACCESS_weir_DescribeTeam,
+                        &(struct access_resource){.kind = ARN_TEAM, .name = name});
+}
+
 bool access_shows_label(const struct access_caller *caller, const char *label, const char *value,
                         const Weir__StreamAttributes *stream)
 {
+    if (strcmp(label, "team") == 0) {
+        return access_shows_team(caller, value);
+    }
     if (strcmp(label, "stream") == 0) {
         return access_shows_stream(caller, value, stream);
     }

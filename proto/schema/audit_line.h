@@ -151,6 +151,21 @@ static inline bool audit_has_part(struct bytes text, const char *part)
     return size == 0;
 }
 
+/* Whether any of the line's resources has that part. */
+static inline bool audit_has_resource(struct bytes tail, const char *part)
+{
+    static const char start[] = "\"ARN\":\"";
+    const uint8_t *end = tail.data + tail.size;
+    while (audit_find(tail, start) != NULL) {
+        const struct bytes arn = audit_text(tail, start);
+        if (audit_has_part(arn, part)) {
+            return true;
+        }
+        tail = bytes_of(arn.data + arn.size, (size_t)(end - (arn.data + arn.size)));
+    }
+    return part[0] == '\0';
+}
+
 static inline bool audit_matches_caller(const Weir__AuditQuery *query, struct bytes head)
 {
     const struct bytes arn = audit_text(head, "\"arn\":\"");
@@ -177,6 +192,7 @@ static inline bool audit_matches(const Weir__AuditQuery *query, struct bytes lin
     }
     const struct bytes tail = audit_tail(line), action = audit_text(tail, "\"action\":\"");
     return action.size > 0 && audit_has_part(action, query->action) &&
-           audit_has_part(audit_text(tail, "\"ARN\":\""), query->resource) &&
+           audit_has_resource(tail, query->resource) &&
+           (query->team[0] == '\0' || audit_text_is(tail, "\"team\":\"", query->team)) &&
            (!query->changes || (!audit_is_refusal(line) && audit_action_is_change(action)));
 }

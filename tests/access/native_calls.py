@@ -252,7 +252,10 @@ def cluster():
     yield change("weir_OperateCluster", "weirctl cluster limits --open-shards 20000", changes=None, lookups=DESCRIBE, since="2ec14c71")
     yield change("weir_OperateCluster", team := "weirctl team set ads --prefix ads- --shards 9", changes=None, lookups=DESCRIBE, is_released=False)
     yield change("weir_OperateCluster", "weirctl team delete ads", given=team, changes=None, is_released=False)
-    yield look("weir_DescribeCluster", "weirctl team list", "weirctl team describe ads", given=team, is_released=False)
+    yield look("weir_DescribeCluster", "weirctl team list", "weirctl team describe ads", "GET /teams", given=team, any_action=True,
+               shows="ads", is_released=False)
+    yield look("weir_DescribeStatus; weir_DescribeTeam team", "weirctl team describe {team}", any_action=True, is_released=False)
+    yield look("weir_ReadTeamUsage team", "weirctl usage --team {team}", any_action=True, is_released=False)
     yield change("weir_OperateCluster", "weirctl broker drain broker-1 --no-wait", "POST /brokers/broker-1/drain", then="add a broker first")
     yield change("weir_OperateCluster", "weirctl broker replace broker-1 --no-wait", "POST /brokers/broker-1/replace", then="is alive")
 

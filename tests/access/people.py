@@ -82,6 +82,7 @@ def create_people(admin):
     """Callers with `may`, a set. All may use the targets and functions own*. "nobody" also has each verb on another name."""
     pages = admin.iam.get_paginator("list_policies").paginate(Scope="AWS")
     policies, verbs = {row["PolicyName"]: row["Arn"] for page in pages for row in page["Policies"]}, all_verbs(admin)
+    verbs.remove("team")  # it takes a team, not a name: tests/system/test_team_people.py has it
     others = (policies.keys() | verbs) - {grant for _, grants in ROWS.values() for grant in grants.split()}
     for name in others - verbs:
         assert "Deny" not in str(admin.iam.get_policy_version(PolicyArn=policies[name], VersionId="v1")), f"{name} needs a user of its own"

@@ -386,6 +386,13 @@ class Scene(contextlib.ExitStack):
     archive = resource("TARGET", lambda self: self.site.archive)
     s3 = value(lambda self: {"RoleARN": self.target_role.arn, "BucketARN": BUCKET})
 
+    @resource("TEAM")
+    def team(self):
+        team = self.named("weir", "team/", lambda _: None)
+        self.site.cluster.run("weirctl", "team", "set", team.name, "--prefix", team.name)
+        self.remove_later(f"weirctl team delete {team}")
+        return team
+
     @resource("SCHEMA")
     def schema(self):
         self.site.cluster.run("weirctl", "delivery", "schema", "create", self.new_schema.name, "--columns", "a int")

@@ -254,8 +254,11 @@ static void warn_of_dropped(const struct program *program, const Weir__Team *for
             stays |= strcmp(team->prefixes[k], former->prefixes[i]) == 0;
         }
         if (!stays) {
-            (void)fprintf(stderr, "%s: warning: team %s no longer has the prefix %s*\n",
-                          program->name, team->name, former->prefixes[i]);
+            (void)fprintf(
+                stderr,
+                "%s: warning: team %s no longer has the prefix %s*\n"
+                "    Its people keep their permissions until you repeat weirctl iam allow.\n",
+                program->name, team->name, former->prefixes[i]);
         }
     }
     for (size_t i = 0; i < former->n_tags; i++) {

@@ -40,7 +40,7 @@ static void read_line(struct arena *arena, struct events *events, struct bytes l
     }
     const struct node *ours = node_get(root, "weir"), *resources = node_get(root, "resources");
     struct bytes unsaid = text_of(ours, "unsaid");
-    const struct event event = {
+    struct event event = {
         .time = text_of(root, "eventTime"),
         .arn = text_of(node_get(root, "userIdentity"), "arn"),
         .action = text_of(ours, "action"),
@@ -53,6 +53,9 @@ static void read_line(struct arena *arena, struct events *events, struct bytes l
         .error = text_of(root, "errorCode"),
         .subject = text_of(node_get(root, "userIdentity"), "subject"),
         .count = 1 + (unsaid.size == 0 ? 0 : strtoull((const char *)unsaid.data, NULL, 10))};
+    bool names_more = bytes_equal(event.resource, bytes_of_string("*")) && resources != NULL &&
+                      resources->first->next != NULL;
+    event.changed = names_more ? text_of(resources->first->next, "ARN") : event.resource;
     add_event(events, &event);
 }
 

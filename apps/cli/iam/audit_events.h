@@ -9,6 +9,7 @@
 struct event {
     struct bytes time, arn, action, resource, why, statement, line, key, source, error;
     struct bytes subject; /* of a web identity token */
+    struct bytes changed; /* the second resource, for a permission on "*"; else `resource` */
     uint64_t count;
 };
 

@@ -202,7 +202,7 @@ static void add_audit_row(struct table *table, const struct event *event)
               TEXT(event->key.size > 0 ? event->key : bytes_of_string("-")));
     table_add(table, TABLE_PLAIN, "%.*s", TEXT(event->source));
     table_add(table, TABLE_PLAIN, "%.*s", TEXT(event->action));
-    table_add(table, TABLE_PLAIN, "%.*s", TEXT(last_part(event->resource)));
+    table_add(table, TABLE_PLAIN, "%.*s", TEXT(last_part(event->changed)));
     if (event->error.size == 0) {
         table_add(table, TABLE_GOOD, "allowed (%.*s)", TEXT(event->why));
     } else if (event->arn.size > 0) {
@@ -302,6 +302,7 @@ int run_audit(struct program *program, const char *const *words)
     query.source = option_text(&values, "--address");
     query.action = option_text(&values, "--action");
     query.resource = program->stream != NULL ? stream : option_text(&values, "--resource");
+    query.team = option_text(&values, "--team");
     query.about = about[0] != '\0' ? about : query.resource;
     query.errors = values_text(&values, "--refused") != NULL;
     query.changes = values_text(&values, "--changes") != NULL;
@@ -378,7 +379,8 @@ static void keep_used(struct events *events, struct arena *arena)
     size_t count = 0;
     for (size_t i = 0; i < events->count; i++) {
         struct event *event = &events->event[i];
-        if (event->error.size == 0) {
+        bool is_permission = !bytes_equal(event->action, bytes_of_string("weir:AdoptApplication"));
+        if (event->error.size == 0 && is_permission) {
             event->arn = (struct bytes){0}; /* sessions of a role are one */
             event->resource = with_any_creation_time(arena, event->resource);
             events->event[count++] = *event;

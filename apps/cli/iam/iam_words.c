@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "apps/cli/iam/iam.h"
+#include "apps/cli/iam/team_policy.h"
 #include "apps/cli/queue/queue.h"
 #include "base/stream_name.h"
 #include "base/text.h"
@@ -20,6 +21,7 @@ static const struct verb {
     const char *queue, *stream_queue, *asked_of_stream_queue; /* of the verbs for queues */
     const char *topic, *target, *function, *delivery;
     const char *keys; /* only through a service: the KMS API would open what applications encrypt */
+    bool is_team;     /* team_policy.h writes its policy */
 } verbs[] = {
     {"put", "kinesis:PutRecords",
      "\"kinesis:PutRecord\", \"kinesis:PutRecords\", \"kinesis:DescribeStream\", "
@@ -60,6 +62,7 @@ static const struct verb {
      .target = "\"weir:UseTarget\", \"weir:DescribeTarget\", \"iam:PassRole\""},
     {"invoke", "lambda:InvokeFunction", .target = "\"weir:UseTarget\", \"weir:DescribeTarget\"",
      .function = "\"lambda:InvokeFunction\""},
+    {"team", "weir:DescribeTeam", .is_team = true},
 };
 
 static const struct verb *find_verb(const char *name)
@@ -83,7 +86,7 @@ static int no_verb(const struct program *program, const char *word)
         program, WEIR_INVALID,
         "'%s' is none of put, read and manage (streams), send, receive and manage-queue "
         "(queues), publish, subscribe and manage-topic (topics), deliver (Firehose streams), "
-        "use (targets) or invoke (functions)",
+        "use (targets), invoke (functions) or team (all that a team has)",
         word);
 }
 
@@ -250,7 +253,7 @@ static void warn_of_missing(const struct program *program, const struct verb *ve
                       program->name, name + strlen(FIREHOSE_STREAM));
     } else if (verb->stream != NULL) {
         warn_of_missing_stream(program, name);
-    } else if (verb->target == NULL && verb->delivery == NULL && strpbrk(name, "*?") == NULL &&
+    } else if ((verb->topic != NULL || verb->queue != NULL) && strpbrk(name, "*?") == NULL &&
                (verb->topic != NULL
                     ? weir_topic_admin(program->client, &topic, program->timeout_ms, NULL, NULL)
                     : weir_queue_admin(program->client, &queue, program->timeout_ms, NULL, NULL)) ==
@@ -350,7 +353,16 @@ int run_iam_allow(struct program *program, const char *const *words)
     }
     write_policy_name(verb, words[2], name);
     const struct node *before = get_policy(program, &who, name, &arena);
-    const char *document = write_policy(program, verb, words[2], queue_id, &arena);
+    const char *document = NULL;
+    if (!verb->is_team) {
+        document = write_policy(program, verb, words[2], queue_id, &arena);
+    } else {
+        int written = team_policy_write(program, words[2], &arena, &document);
+        if (written != EXIT_CODE_OK) {
+            arena_release(&arena);
+            return written;
+        }
+    }
     form_begin(&form, "Put", &who, "Policy");
     form_add(&form, "PolicyName", name);
     form_add(&form, "PolicyDocument", document);

@@ -9,12 +9,37 @@ enum { PLACED_SHARDS_MAX = 1000, RECENT_STEPS = 5, EVENTS_MAX = 20000 };
 
 /* ---- health ---- */
 
-/* The problems or the warnings. Sets *first, unless it is set. */
+/* What a team's person may see. The console gathers its findings with its own permissions. */
+struct own_share {
+    const struct view *view;
+    const char *teams; /* as in struct flow_findings */
+};
+
+static bool is_in_share(const struct own_share *share, const struct judge_finding *finding)
+{
+    char team[JUDGE_NAME_BYTES + 2];
+    if (share == NULL || finding->name[0] == '\0') {
+        return true;
+    }
+    if (strncmp(finding->code, "team_", strlen("team_")) == 0) {
+        (void)snprintf(team, sizeof(team), " %s ", finding->name);
+        return strstr(share->teams, team) != NULL;
+    }
+    for (size_t i = 0; i < share->view->stream_count; i++) {
+        if (strcmp(share->view->streams[i].stream->name, finding->name) == 0) {
+            return true;
+        }
+    }
+    return strcmp(finding->kind, "stream") != 0;
+}
+
+/* The problems or the warnings, of `share` unless it is NULL. Sets *first, unless it is set. */
 static void write_findings(const struct judge *judge, const uint64_t *since_ms, bool is_problem,
-                           const struct judge_finding **first, struct json *json)
+                           const struct own_share *share, const struct judge_finding **first,
+                           struct json *json)
 {
     for (size_t i = 0; i < judge->count; i++) {
-        if (judge->finding[i].is_problem == is_problem) {
+        if (judge->finding[i].is_problem == is_problem && is_in_share(share, &judge->finding[i])) {
             *first = *first == NULL ? &judge->finding[i] : *first;
             json_object_begin(json, NULL);
             finding_write(&judge->finding[i], json);
@@ -35,8 +60,10 @@ void health_write(struct call *call, const struct view *view, const struct flow_
     const struct judge_finding *first = NULL;
     json->failed |= flows == NULL;
     for (int pass = 0; is_allowed && flows != NULL && pass < 2; pass++) {
-        write_findings(&c->findings, c->since_ms, pass == 0, &first, json);
-        write_findings(&flows->judge, flows->since_ms, pass == 0, &first, json);
+        const struct own_share own = {view, flows->teams};
+        write_findings(&c->findings, c->since_ms, pass == 0,
+                       call->session->sees_all_teams ? NULL : &own, &first, json);
+        write_findings(&flows->judge, flows->since_ms, pass == 0, NULL, &first, json);
     }
     json_array_end(json);
     if (is_known) {

@@ -28,11 +28,13 @@ static enum weir_status identify(struct user_session *session, uint32_t timeout_
                                  struct weir_identity **out, struct weir_error *error)
 {
     static const struct weir_permission permissions[] = {{"weir:DescribeCluster", "*"},
-                                                         {"weir:DescribeApplication", "*"}};
+                                                         {"weir:DescribeApplication", "*"},
+                                                         {"weir:DescribeStatus", "*"}};
     enum weir_status status =
-        weir_identity_get(session->client, permissions, 2, timeout_ms, out, error);
+        weir_identity_get(session->client, permissions, 3, timeout_ms, out, error);
     if (status == WEIR_OK) {
-        session->sees_cluster = (*out)->allowed[0];
+        session->sees_cluster = (*out)->allowed[0] || (*out)->allowed[2];
+        session->sees_all_teams = (*out)->allowed[0];
         session->sees_all_apps = (*out)->allowed[1];
     }
     session->rights.verified_ms = clock_steady_ms();

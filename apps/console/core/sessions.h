@@ -34,6 +34,7 @@ struct flow_findings {
     uint64_t since_ms[JUDGE_FINDINGS_MAX]; /* Unix */
     bool is_partial;                       /* the user may not see all flows */
     uint64_t valid_until_ms;               /* steady */
+    char teams[1024]; /* that the user sees, unless that is all of them: " shop search " */
 };
 
 enum quota { QUOTA_SCANS, QUOTA_QUERIES, QUOTA_COMMANDS, QUOTAS };
@@ -47,7 +48,7 @@ struct user_session {
     uint32_t owner; /* the same for all sessions of a user, a role, or a person of the provider */
     bool is_from_provider;
 
-    atomic_bool has_ended, sees_cluster, sees_all_apps;
+    atomic_bool has_ended, sees_cluster, sees_all_teams, sees_all_apps;
     atomic_uint calls; /* it is not freed while there are any */
     atomic_uint quotas[QUOTAS];
     _Atomic uint64_t used_ms; /* clock_steady_ms() */

@@ -223,12 +223,26 @@ static bool take_start(struct gateway_request *r, const struct value *start,
     return true;
 }
 
+/* For the audit log, because the permission is on all queues. */
+static void name_new_queue(struct gateway_request *r, struct bytes stream_arn)
+{
+    char stream[ARN_BYTES];
+    const struct bytes arn = arena_copy(&r->arena, stream_arn);
+    if (arn.data != NULL && arn_split((const char *)arn.data, stream) == ARN_STREAM) {
+        const struct bytes name = arena_format(&r->arena, "%s/%.*s", stream,
+                                               PRINT_BYTES(value_bytes(r->input, "QueueName")));
+        r->changed[0] =
+            name.data == NULL ? NULL : gateway_arn(r, ARN_STREAM_QUEUE, (const char *)name.data);
+    }
+}
+
 void handle_create_queue(struct gateway_request *r)
 {
     const struct value *sources = value_get(r->input, "StreamConfigurationList");
     const struct value *source = value_first(sources);
     struct change change = change_of(WEIR__QUEUE_CONTROL__ACTION__CREATE, NULL);
     const Weir__Consumer *consumer = NULL;
+    name_new_queue(r, value_bytes(source, "StreamARN"));
     if (!gateway_authorize(r, ACCESS_OWN, gateway_resource(r, ARN_STREAM_QUEUE, "*", NULL)) ||
         !take_attributes(r, &change) ||
         !take_start(r, value_get(source, "StartingPosition"), &change.control)) {

@@ -117,6 +117,10 @@ static bool authorize(struct gateway_request *r, struct access_resource resource
     bool names_function =
         r->rule != ACCESS_lambda_ListEventSourceMappings && value_has(r->input, "FunctionName");
     resource.function_arn = value_bytes(m->stored, "FunctionArn");
+    r->changed[0] =
+        messaging_text(r, value_bytes(m->stored != NULL ? m->stored : r->input, "EventSourceArn"));
+    r->changed[1] =
+        messaging_text(r, names_function ? lambda_function_arn(r) : resource.function_arn);
     if (names_function) {
         if (m->stored != NULL && !gateway_authorize(r, ACCESS_OWN, resource)) {
             return false;

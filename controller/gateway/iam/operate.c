@@ -164,6 +164,18 @@ static bool may_move(struct iam_call *call, const struct operation *operation)
            ACCESS_ALLOWED;
 }
 
+/* For the audit log: the user that joins a group, the role of an instance profile, and the policy that
+ * is attached. */
+static void name_changed(struct iam_call *call)
+{
+    const char *user = parameter(call, "UserName");
+    const Weir__RightsRow *row = user[0] != '\0'
+                                     ? rights_find(call->rights, USER, user)
+                                     : rights_find(call->rights, ROLE, parameter(call, "RoleName"));
+    call->by.changed[0] = row == NULL ? NULL : row_arn(call, row);
+    call->by.changed[1] = parameter(call, "PolicyArn");
+}
+
 static bool may(struct iam_call *call, const struct operation *operation)
 {
     struct iam_fact facts[2];
@@ -172,6 +184,7 @@ static bool may(struct iam_call *call, const struct operation *operation)
     call->by.action = access_action(operation->rule);
     call->by.resource = resource_of(call, operation);
     call->by.parameters = parameters_of(call);
+    name_changed(call);
     if (!add_tags(call, operation)) {
         return false;
     }

@@ -185,6 +185,7 @@ static const char *resource_named(struct iam_call *call, const char *action, con
         enum arn_kind kind;
     } kinds[] = {{"weir:UseTarget", ARN_TARGET},
                  {"weir:ShareTarget", ARN_TARGET},
+                 {"weir:DescribeTeam", ARN_TEAM},
                  {"lambda:InvokeFunction", ARN_FUNCTION},
                  {"iam:PassRole", ARN_ROLE},
                  {"dynamodb:", ARN_TABLE},

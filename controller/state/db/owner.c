@@ -253,7 +253,12 @@ struct owner db_owner(struct db *db, const Weir__ClusterSettings *settings, enum
     case ARN_TARGET:
     case ARN_SCHEMA:
         return named_owner(&s, kind, name);
+    case ARN_TEAM: {
+        size_t at = team_index(s.settings, name);
+        return (struct owner){kind, name, at < s.settings->n_teams ? s.settings->teams[at] : NULL};
+    }
     case ARN_CLUSTER:
+    case ARN_WEIR:
     case ARN_KEY:
     case ARN_KMS:
     case ARN_ROLE:

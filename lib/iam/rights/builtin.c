@@ -185,7 +185,8 @@ const struct rights_builtin rights_builtins[] = {
     {"/", "WeirOperator", "Viewing and operating the cluster, without records.",
      ALLOW(VIEWING ", \"weir:OperateCluster\", \"weir:ReadAudit\", \"weir:ReadLogs\", "
                    "\"kinesis:MergeShards\", \"kinesis:SplitShard\", \"kinesis:UpdateShardCount\", "
-                   "\"kinesis:IncreaseStreamRetentionPeriod\", \"weir:ReadUsage\""),
+                   "\"kinesis:IncreaseStreamRetentionPeriod\", \"kinesis:UpdateStreamMode\", "
+                   "\"weir:ReadUsage\""),
      false},
     {"/", "WeirViewer", "Viewing the cluster, without records.", ALLOW(VIEWING), false},
 };

@@ -229,6 +229,28 @@ static void tell_parameters(struct json *json, const struct rights_request *requ
     }
 }
 
+static void tell_resource(struct json *json, const char *arn)
+{
+    json_object_begin(json, NULL);
+    json_string(json, "ARN", arn);
+    json_object_end(json);
+}
+
+/* The first is always the one that the policies were asked about. */
+static void tell_resources(struct json *json, const struct rights_request *request)
+{
+    json_array_begin(json, "resources");
+    tell_resource(json, request->resource);
+    for (size_t i = 0; i < sizeof(request->changed) / sizeof(*request->changed); i++) {
+        const char *arn = request->changed[i];
+        if (arn != NULL && arn[0] != '\0' && strcmp(arn, request->resource) != 0 &&
+            rights_is_change(request->action)) {
+            tell_resource(json, arn);
+        }
+    }
+    json_array_end(json);
+}
+
 bool rights_journal_take(struct rights_journal *journal, const struct rights_request *request,
                          const struct iam_decision *decision, struct json *out)
 {
@@ -247,17 +269,14 @@ bool rights_journal_take(struct rights_journal *journal, const struct rights_req
     tell_event(out, request);
     tell_error(out, request, decision);
     tell_parameters(out, request, decision);
-    json_array_begin(out, "resources");
-    json_object_begin(out, NULL);
-    json_string(out, "ARN", request->resource);
-    json_object_end(out);
-    json_array_end(out);
+    tell_resources(out, request);
     json_string(out, "requestID", request->id == NULL ? "" : request->id);
     json_string(out, "eventType", "AwsApiCall");
     json_object_begin(out, "weir");
     json_string(out, "action", request->action);
     json_string(out, "decision", decision->is_allowed ? "allow" : "deny");
     json_string(out, "why", why);
+    tell_if_any(out, "team", request->team);
     if (decision->policy != NULL) {
         json_text(out, "statement", iam_statement_text(decision->policy, decision->statement));
     }

@@ -138,7 +138,11 @@ struct rights_request {
     /* Writes the members of an object (parameters.h), only for changes. May be NULL. */
     void (*write_parameters)(const void *input, struct json *out);
     const void *input;
-    bool is_probe; /* nobody wants to do this, it is only asked whether they might */
+    /* ARNs that a change concerns besides `resource`, such as the source and the function of a
+     * mapping. Each may be NULL. */
+    const char *changed[2];
+    const char *team; /* that owns the resource; NULL: none. Only the watcher sets it */
+    bool is_probe;    /* nobody wants to do this, it is only asked whether they might */
 };
 
 /* Gives a request the policy of its stream (place 0) or consumer (1), as the metadata have it. */

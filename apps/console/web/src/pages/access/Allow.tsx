@@ -12,6 +12,7 @@ export const VERBS = {
   publish: "Publish to a topic",
   subscribe: "Subscribe to a topic",
   "manage-topic": "Manage a topic",
+  team: "Everything of a team",
 };
 
 export function WhoField(binding: Binding) {

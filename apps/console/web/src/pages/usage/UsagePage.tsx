@@ -11,6 +11,7 @@ import { Loaded } from "@/ui/Loaded";
 import { Notice } from "@/ui/Status";
 import { type Column, Table } from "@/ui/Table";
 import { Time } from "@/ui/Time";
+import { Quotas } from "./Quotas";
 
 interface Measure {
   key: keyof UsageAmounts;
@@ -173,6 +174,7 @@ export function UsagePage() {
         <Field label="Period" options={periods()} value={period} onChange={setPeriod} />
         <Field label="Team" options={teamOptions} value={team} onChange={setTeam} />
       </div>
+      <Quotas team={team} />
       <Loaded of={steps}>
         {(usage) => (
           <>
