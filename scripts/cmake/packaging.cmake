@@ -145,7 +145,7 @@ function(weir_package name summary)
 endfunction()
 
 weir_package(weir "distributed stream store: the programs weir and weirctl"
-    RECOMMENDS "weir-controller, weir-broker, weir-delivery, weir-analyst, weir-console" SUGGESTS "weir-archivist, bash-completion"
+    RECOMMENDS "weir-controller, weir-broker, weir-delivery, weir-analyst, weir-console, libcurl4" SUGGESTS "weir-archivist, bash-completion"
     TEXT "Puts records into the streams of a Weir cluster, reads them, inspects and operates clusters."
          "Includes the manual, alert rules and a dashboard. 'weir dev' needs the recommended packages.")
 weir_package(weir-controller "distributed stream store: the controller"
