@@ -5,15 +5,12 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "apps/cli/login/login.h"
 #include "base/cleanup.h"
 #include "base/split.h"
 #include "base/text_file.h"
-
-#define CURRENT_FILE "current-profile"
 
 enum { BOOTSTRAP, CA, CERT, KEY, ACCESS_KEY_ID, SECRET_ACCESS_KEY, SESSION_TOKEN };
 
@@ -38,91 +35,6 @@ static const char *variable(const char *name)
 {
     const char *value = getenv(name);
     return value == NULL || value[0] == '\0' ? NULL : value;
-}
-
-/* ---- files ---- */
-
-void profile_config_path(const char *folder, const char *name, char out[PATH_MAX])
-{
-    const char *config = variable("XDG_CONFIG_HOME"), *home = variable("HOME");
-    (void)snprintf(out, PATH_MAX, "%s%s/weir/%s%s",
-                   config != NULL ? config
-                   : home != NULL ? home
-                                  : "/nonexistent",
-                   config != NULL ? "" : "/.config", folder, name);
-}
-
-static bool is_name(const char *name)
-{
-    size_t size = strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.");
-    return size > 0 && size < PROFILE_NAME_BYTES && name[size] == '\0' && name[0] != '.' &&
-           strcmp(name, "none") != 0;
-}
-
-NODISCARD static enum status path_of(const char *name, char out[PATH_MAX], struct error *error)
-{
-    profile_config_path("profiles/", name, out);
-    return is_name(name)
-               ? STATUS_OK
-               : error_set(error, STATUS_INVALID,
-                           "a profile's name has up to %d letters, digits, '-', '_' and '.', and "
-                           "is not 'none'",
-                           PROFILE_NAME_BYTES - 1);
-}
-
-char *profile_read(const char *name, struct error *error)
-{
-    char path[PATH_MAX];
-    if (path_of(name, path, error) != STATUS_OK) {
-        return NULL;
-    }
-    char *text = text_file_read(path, error);
-    if (text == NULL && error->status == STATUS_NOT_FOUND) {
-        status_ignore(error_set(error, STATUS_NOT_FOUND,
-                                "there is no profile '%s' (see 'weir profile list')", name),
-                      "*error has it");
-    } else if (text != NULL && text_file_value(text, "", settings[BOOTSTRAP].key).size == 0) {
-        status_ignore(
-            error_set(error, STATUS_INVALID, "%s has no line 'bootstrap = HOST:PORT'", path),
-            "*error has it");
-        text_file_free(&text);
-        return NULL;
-    }
-    return text;
-}
-
-/* Creates the missing directories of the path too. */
-NODISCARD static enum status write_file(char *path, const char *text, struct error *error)
-{
-    for (char *slash = strchr(path + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
-        *slash = '\0';
-        (void)mkdir(path, 0700);
-        *slash = '/';
-    }
-    return text_file_write(path, text, error);
-}
-
-enum status profile_write(const char *name, const char *text, struct error *error)
-{
-    char path[PATH_MAX];
-    return path_of(name, path, error) == STATUS_OK ? write_file(path, text, error) : error->status;
-}
-
-enum status profile_choose(const char *name, struct error *error)
-{
-    char path[PATH_MAX];
-    profile_config_path("", CURRENT_FILE, path);
-    return write_file(path, name, error);
-}
-
-bool profile_current(char out[PROFILE_NAME_BYTES])
-{
-    char path[PATH_MAX];
-    profile_config_path("", CURRENT_FILE, path);
-    AUTO(text_file_free) char *text = text_file_read(path, &(struct error){0});
-    (void)snprintf(out, PROFILE_NAME_BYTES, "%s", text == NULL ? "" : text);
-    out[strcspn(out, " \r\n")] = '\0';
-    return out[0] != '\0';
 }
 
 /* ---- connecting ---- */
@@ -287,7 +199,7 @@ int run_profile_create(struct program *program, const char *const *words)
     struct error error;
     char path[PATH_MAX];
     const char *values[SETTINGS];
-    if (path_of(words[0], path, &error) != STATUS_OK ||
+    if (profile_path(words[0], path, &error) != STATUS_OK ||
         (program->profile != NULL && profile_apply(program, &error) != STATUS_OK)) {
         return finish(program, error.status, &error);
     }
@@ -313,7 +225,8 @@ int run_profile_create(struct program *program, const char *const *words)
                       program->name);
     }
     return finish_change(program, words[0],
-                         status == STATUS_OK ? write_file(path, text, &error) : status, &error);
+                         status == STATUS_OK ? profile_write(words[0], text, &error) : status,
+                         &error);
 }
 
 static void add_row(const char *name, bool is_used, struct json *json, struct table *table)
@@ -361,7 +274,7 @@ int run_profile_list(struct program *program, const char *const *words)
     json_array_begin(&json, "profiles");
     for (int i = 0; i < count; i++) {
         const char *name = entries[i]->d_name;
-        if (is_name(name)) {
+        if (profile_is_name(name)) {
             add_row(name, used != NULL && strcmp(name, used) == 0, &json, &table);
         }
         free(entries[i]);
@@ -372,20 +285,11 @@ int run_profile_list(struct program *program, const char *const *words)
     return program_print_either(program, &json, &table);
 }
 
-NODISCARD static enum status forget_current(struct error *error)
-{
-    char path[PATH_MAX];
-    profile_config_path("", CURRENT_FILE, path);
-    return unlink(path) == 0 || errno == ENOENT
-               ? STATUS_OK
-               : error_set(error, STATUS_IO, "%s: %s", path, strerror(errno));
-}
-
 int run_profile_use(struct program *program, const char *const *words)
 {
     struct error error;
     if (strcmp(words[0], "none") == 0) {
-        return finish_change(program, words[0], forget_current(&error), &error);
+        return finish_change(program, words[0], profile_choose_none(&error), &error);
     }
     AUTO(text_file_free) char *text = profile_read(words[0], &error);
     if (text == NULL || profile_choose(words[0], &error) != STATUS_OK) {
@@ -437,7 +341,7 @@ int run_profile_delete(struct program *program, const char *const *words)
 {
     struct error error;
     char path[PATH_MAX], current[PROFILE_NAME_BYTES];
-    if (path_of(words[0], path, &error) != STATUS_OK) {
+    if (profile_path(words[0], path, &error) != STATUS_OK) {
         return finish(program, error.status, &error);
     }
     if (unlink(path) != 0) {
@@ -445,6 +349,6 @@ int run_profile_delete(struct program *program, const char *const *words)
                             strerror(errno));
     }
     bool is_current = profile_current(current) && strcmp(current, words[0]) == 0;
-    return finish_change(program, words[0], is_current ? forget_current(&error) : STATUS_OK,
+    return finish_change(program, words[0], is_current ? profile_choose_none(&error) : STATUS_OK,
                          &error);
 }

@@ -7,7 +7,7 @@
 #include <spawn.h>
 #include <stdio.h>
 
-#include "apps/cli/login/private.h"
+#include "apps/cli/login/steps.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/split.h"

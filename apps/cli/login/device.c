@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "apps/cli/login/private.h"
+#include "apps/cli/login/steps.h"
 #include "base/clock.h"
 #include "base/minmax.h"
 

@@ -2,7 +2,7 @@
  * controllers directly, as a guest: one call on each connection. */
 #include <inttypes.h>
 
-#include "apps/cli/login/private.h"
+#include "apps/cli/login/steps.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "client/cluster/bootstrap.h"

@@ -6,7 +6,7 @@
 #define CURL_DISABLE_TYPECHECK
 #include <curl/curl.h>
 
-#include "apps/cli/login/private.h"
+#include "apps/cli/login/steps.h"
 #include "base/cleanup.h"
 #include "base/system_cas.h"
 

@@ -1,5 +1,5 @@
 /* The provider's endpoints, as a client uses them in every flow. */
-#include "apps/cli/login/private.h"
+#include "apps/cli/login/steps.h"
 #include "base/cleanup.h"
 #include "base/text_file.h"
 #include "base/url.h"

@@ -5,8 +5,8 @@
 
 #include <weir/identity.h>
 
-#include "apps/cli/common/profile.h"
-#include "apps/cli/login/private.h"
+#include "apps/cli/login/steps.h"
+#include "apps/cli/profile/file.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/split.h"

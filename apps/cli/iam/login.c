@@ -5,7 +5,7 @@
 
 #include "apps/cli/common/profile.h"
 #include "apps/cli/common/values.h"
-#include "apps/cli/login/private.h"
+#include "apps/cli/login/steps.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/date.h"

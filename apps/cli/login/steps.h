@@ -1,4 +1,4 @@
-/* What the files of this folder share. Functions block. Those that return false or NULL have set the
+/* The steps of signing in and of renewing. Functions block. Those that return false or NULL have set the
  * login's `error`. */
 #pragma once
 
