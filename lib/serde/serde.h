@@ -47,9 +47,18 @@ struct serde_stated {
     /* The same columns as a list of Kafka Connect's fields, which also tell of defaults and of SQL
      * types. It is one schema for evolution_follow() and debezium_sql_type(). Empty if `columns` is. */
     struct bytes fields;
-    /* The columns of the JSON as it is. They differ from `columns` only for an envelope. */
-    struct bytes whole_columns;
+    /* The columns of the JSON as it is. They differ from the above only for an envelope. */
+    struct bytes whole_columns, whole_fields;
 };
+
+/* The fields of the rows that a reader makes, with or without debezium_read(). `stated` may be NULL. */
+static inline struct bytes serde_fields_of_rows(const struct serde_stated *stated,
+                                                bool reads_events)
+{
+    return stated == NULL ? (struct bytes){0}
+           : reads_events ? stated->fields
+                          : stated->whole_fields;
+}
 
 /* Appends the record to `out`, as one JSON value. Decimals become ordinary numbers, dates and times
  * ISO 8601, and bytes X'3F'. `out_stated` may be NULL.

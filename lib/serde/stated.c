@@ -211,10 +211,10 @@ const struct serde_stated *serde_state(struct serde_type *type)
     const struct serde_type *top = without_wrappers(type), *after = envelope_row(top);
     state_row(&whole, top);
     state_row(&row, after != NULL ? after : top);
-    struct serde_stated *stated = whole.failed || row.failed
-                                      ? NULL
-                                      : calloc(1, sizeof(*stated) + whole.text.size +
-                                                      row.text.size + row.fields.out.size + 3);
+    struct serde_stated *stated =
+        whole.failed || row.failed ? NULL
+                                   : calloc(1, sizeof(*stated) + whole.text.size + row.text.size +
+                                                   row.fields.out.size + whole.fields.out.size + 4);
     if (stated == NULL) {
         return NULL;
     }
@@ -223,6 +223,7 @@ const struct serde_stated *serde_state(struct serde_type *type)
     stated->columns = place_text(&at, &row.text);
     stated->fields = place_text(&at, &row.fields.out);
     stated->whole_columns = place_text(&at, &whole.text);
+    stated->whole_fields = place_text(&at, &whole.fields.out);
     if (atomic_compare_exchange_strong(&type->stated, &known, stated)) {
         return stated;
     }

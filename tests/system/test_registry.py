@@ -207,6 +207,14 @@ def test_stated_types_reach_parquet(flow, readers):
         "id": "int64", "weight": "double", "price": "decimal128(9, 2)", "day": "date32[day]", "photo": "binary", "later": "int32"}.items()
 
 
+def test_whole_events_have_stated_types_too(flow):
+    event = avro_record("Envelope", before=["null", avro_record("Value", weight="double")], after=["null", "Value"], op="string")
+    flow.put(flow.registry.add(event) + avro(0, 1, 10.0, "c"))
+    infer = "schema", "infer", "--stream", flow.name, "--registry", flow.name
+    assert flow.rig.ctl(*infer).stdout == "before struct<weight:double>, after struct<weight:double>, op string\n"
+    assert flow.rig.ctl(*infer, "--input-format", "debezium-json").stdout == "weight double, __deleted boolean\n"
+
+
 # ---- keys ----
 
 
@@ -360,8 +368,11 @@ def test_credentials_and_a_private_ca(flow, tmp_path):
         flow.waits("certificate")
         flow.define("--user", "reader", "--ca-file", str(certificate), verb="update", secret="wrong")
         flow.waits("returned 401")
+        tried = flow.ctl("test", check=False)
+        assert tried.returncode != 0 and "returned 401" in tried.stdout + tried.stderr
         flow.define("--user", "reader", "--ca-file", str(certificate), verb="update", secret="s3cret")
         flow.counts(1)
+        flow.ctl("test")
 
     with Registry("Bearer t0ken") as flow.registry:
         flow.rig.ctl("target", "delete", flow.name)

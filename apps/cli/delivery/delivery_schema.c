@@ -257,9 +257,8 @@ static enum weir_status sample_framed(const struct program *program, struct samp
         sample->unreadable++;
         sample->records++;
     } else if (status == STATUS_OK || status == STATUS_NOT_FOUND) {
-        sample->failed |= stated != NULL && stated->fields.size > 0 &&
-                          stated->is_envelope == (sample->format == INPUT_DEBEZIUM) &&
-                          !debezium_collect_schema(&sample->schemas, stated->fields);
+        struct bytes fields = serde_fields_of_rows(stated, sample->format == INPUT_DEBEZIUM);
+        sample->failed |= fields.size > 0 && !debezium_collect_schema(&sample->schemas, fields);
         sample_record(sample, status == STATUS_OK ? buf_bytes(&value) : record);
     } else {
         (void)snprintf(error->text, sizeof(error->text), "%s", why.text);

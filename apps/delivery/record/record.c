@@ -404,13 +404,12 @@ struct source_record source_record_of(const struct weir_read_record *record,
                                   .details = details};
 }
 
-/* A function may change the types. An event's schema states its row, which only INPUT_DEBEZIUM takes out. */
+/* A function may change the types. */
 static enum status add_decoded(const struct arrival *a, const struct record_decoded *decoded)
 {
-    const struct serde_stated *stated = decoded->stated;
-    bool states_rows = stated != NULL && stated->fields.size > 0 && a->spec->function[0] == '\0' &&
-                       stated->is_envelope == (a->spec->input == INPUT_DEBEZIUM);
-    if (states_rows && !debezium_collect_schema(&a->bundle->schemas, stated->fields)) {
+    struct bytes fields = serde_fields_of_rows(decoded->stated, a->spec->input == INPUT_DEBEZIUM);
+    if (fields.size > 0 && a->spec->function[0] == '\0' &&
+        !debezium_collect_schema(&a->bundle->schemas, fields)) {
         return STATUS_NO_MEMORY;
     }
     return tombstone_applies(a->spec, decoded->value) ? add_tombstone(a, decoded->value)

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "apps/delivery/registry/registry.h"
 #include "apps/delivery/server/server.h"
 #include "apps/delivery/transfer/destination.h"
 #include "base/cleanup.h"
@@ -151,6 +152,27 @@ static enum status try_function(const struct trying *t, struct error *error)
     return status;
 }
 
+/* Asks for an ID that hardly exists. A registry that says so has accepted the credentials. */
+static enum status try_schemas(const struct trying *t, struct error *error)
+{
+    static const uint8_t id[UUID_BYTES] = {0, 0xff, 0xff, 0xff, [6] = 0x40, [8] = 0x80};
+    AUTO(buf_release) struct buf schema = {0};
+    const char *name = t->plan->spec.registry;
+    struct place *place = place_find(t->worker, false, name);
+    struct error why;
+    if (place == NULL || !target_traits(&place->target)->has_schemas) {
+        place_drop(place);
+        return error_set(error, STATUS_NOT_FOUND, "there is no registry %s", name);
+    }
+    enum status status = registry_fetch(
+        sink_connector(t->sink), &place->target,
+        bytes_of(id, target_is_glue(&place->target) ? UUID_BYTES : 4), &schema, &why);
+    place_drop(place);
+    return status == STATUS_OK || status == STATUS_NOT_FOUND
+               ? STATUS_OK
+               : error_set(error, status, "registry %s: %s", name, why.text);
+}
+
 static enum status try_plan(const struct trying *t, struct error *error)
 {
     const struct spec *spec = &t->plan->spec;
@@ -171,6 +193,10 @@ static enum status try_plan(const struct trying *t, struct error *error)
     }
     place_drop(place);
     status = status == STATUS_OK && spec->backup[0] != '\0' ? try_backup(t, type, error) : status;
+    /* Any worker fetches a schema for all, so a probe need not compare them. */
+    if (status == STATUS_OK && spec->registry[0] != '\0' && t->depth == TRIAL_WRITE) {
+        status = try_schemas(t, error);
+    }
     return status == STATUS_OK && spec->function[0] != '\0' ? try_function(t, error) : status;
 }
 
