@@ -201,6 +201,8 @@ OTHERS = {
     ("docs/internals/testing.md", "tests/run --"): "takes hours: tests/runner has the options",
     ("docs/operating/membership.md", "weirctl certificates"): "copies to other machines: tests/system/test_certificates.py",
     ("docs/operating/recovery.md", "weirctl queue give-up"): "needs a damaged ledger: tests/system/test_queue_recovery.py",
+    ("docs/reference/archive.md", "weirctl archive status"): "needs an archive: docs/operating/archive.md types it",
+    ("docs/reference/delivery-targets.md", "weirctl delivery target create"): "needs a store: tests/system/test_store_credentials.py",
     ("docs/reference/delivery-targets.md", "[lake]"): "a worker's file: tests/system/test_store_credentials.py",
     ("docs/reference/delivery-targets.md", "proxy ="): "a worker's configuration: tests/system/test_proxy.py",
     ("docs/reference/target-permissions.md", "delivery-1:"): "is output: tests/system/test_store_policies.py",
