@@ -1,5 +1,6 @@
 #!/usr/bin/python3
-"""The console shows and changes a Kafka group like any other consumer, beside an application of the same name.
+"""The console shows and changes a Kafka group like any other consumer, beside an application of the same name. It also shows a
+record's key and headers, and decodes a value behind a registry's header.
 
 usage: kafka_groups.py --bin DIR"""
 import subprocess
@@ -9,11 +10,15 @@ from browser import Browser
 from cluster import Cluster, alone, arguments_of, expect, need_program, run_all
 
 
-def kcat(cluster, group, *options):
+def kcat_client(cluster):
     settings = {"security.protocol": "SASL_SSL", "ssl.ca.location": cluster.env["AWS_CA_BUNDLE"], "sasl.mechanism": "SCRAM-SHA-512",
                 "sasl.username": cluster.env["AWS_ACCESS_KEY_ID"], "sasl.password": cluster.env["AWS_SECRET_ACCESS_KEY"],
                 "auto.offset.reset": "earliest"}
-    return ["kcat", "-b", cluster.env["KAFKA_BOOTSTRAP"], *(f"-X{name}={value}" for name, value in settings.items()), *options, "-G", group, "orders"]
+    return ["kcat", "-b", cluster.env["KAFKA_BOOTSTRAP"], *(f"-X{name}={value}" for name, value in settings.items())]
+
+
+def kcat(cluster, group, *options):
+    return [*kcat_client(cluster), *options, "-G", group, "orders"]
 
 
 def offsets(cluster, group):
@@ -71,13 +76,28 @@ def members_and_an_odd_name(page):
     expect(offsets(page.cluster, name) == [0], "the group was not reset")
 
 
+def a_record_with_details(page):
+    cluster = page.cluster
+    cluster.create("framed", 1)
+    cluster.run("weirctl", "stream", "kafka", "framed", "on")
+    cluster.run(*kcat_client(cluster), "-P", "-t", "framed", "-K|", "-Htrace=<b>t1</b>", "-Hnothing",
+                stdin='\0\0\0\0\1{"id":7}|\0\0\0\0\2{"item":"tea"}\navro|\0\0\0\0\3\2a\n')
+    page.go("/streams/framed/records")
+    page.see_row("Records", {"Key": '{"id":7}'})
+    page.open_row("Records", '{"item":"tea"}')
+    for text in "trace: <b>t1</b>", "nothing: null", "Partition 0, offset 0", '"item": "tea"':
+        page.see(text, "region", "Record")
+    page.open_row("Records", "avro")
+    page.see("with schema ID 3", "region", "Record")
+
+
 def main():
     arguments = arguments_of(__doc__)
     alone()
     need_program("kcat")
     with Cluster(arguments.bin, controllers=1, console=True, kafka=True, deliveries=0, analysts=0, archivists=0,
                  controller_settings=["kafka-initial-rebalance-delay=0ms"]) as cluster, Browser(cluster) as page:
-        return run_all(page.cases(a_group_beside_an_application, members_and_an_odd_name))
+        return run_all(page.cases(a_group_beside_an_application, members_and_an_odd_name, a_record_with_details))
 
 
 if __name__ == "__main__":
