@@ -10,7 +10,8 @@ weir_library(analytics_live SOURCES live/live.c live/shards.c live/outputs.c liv
             live/drain.c live/handover.c live/resume.c live/shape.c live/owners.c live/known_errors.c live/left_out.c
             live/inputs.c live/clocks.c live/comparison.c live/pairing.c live/retired.c live/mismatch.c live/kept.c
             live/course_state.c live/history.c live/past_drains.c live/shifts.c live/phase.c live/sized.c
-    LINK analytics_exchange analytics_schedule weir_client)
+            live/parts.c live/sample.c
+    LINK registry analytics_exchange analytics_schedule weir_client)
 
 weir_library(analytics_snapshots SOURCES snapshots/snapshots.c LINK base weir_client)
 weir_library(analytics_definition SOURCES definition/definition.c definition/status.c LINK base flow weir_headers)

@@ -356,6 +356,17 @@ static bool allows_streams(const struct asking *a, struct bytes list, enum acces
     return is_allowed;
 }
 
+static bool allows_sql_registry(const struct asking *a, const struct node *body)
+{
+    struct bytes name = arena_copy(a->j->arena, member(body, "registry"));
+    const struct access_resource target = {.kind = ARN_TARGET, .name = (const char *)name.data};
+    if (name.data == NULL) {
+        return judge_reject(a->j, STATUS_NO_MEMORY, "out of memory");
+    }
+    return name.size == 0 || judge_also(a->j, ACCESS_weir_UseRegistry, target,
+                                        "The application reads the schemas of this registry");
+}
+
 /* Controllers do not parse SQL. The body lists its streams, and workers refuse to run one that uses
  * any other. */
 static bool allows_declared(const struct asking *a, const struct node *body)
@@ -365,6 +376,7 @@ static bool allows_declared(const struct asking *a, const struct node *body)
                             "the application does not declare its streams: run weirctl sql update");
     }
     return allows_streams(a, member(body, "reads"), ACCESS_SOURCE) &&
+           allows_sql_registry(a, body) &&
            allows_streams(a, member(body, "writes"), ACCESS_DESTINATION);
 }
 

@@ -29,13 +29,13 @@ weir_library(sql_operator
 
 weir_library(sql_record
     SOURCES record/reader.c record/cell.c record/nested.c record/json.c record/layout.c record/learn.c record/csv.c record/writer.c record/discover.c
-            record/formats.c record/tombstone.c
-    LINK sql_text record_file)
+            record/formats.c record/tombstone.c record/parts.c record/key.c record/stated.c
+    LINK sql_text record_file serde proto_wire)
 
 weir_library(sql_plan
     SOURCES plan/plan.c plan/names.c plan/bind.c plan/call.c plan/windows.c plan/source.c plan/query.c plan/result.c plan/checksum.c plan/moment.c plan/functions.c plan/records.c
             plan/cast.c plan/differences.c plan/own.c plan/rules.c plan/clock.c
-            plan/statements.c plan/connector.c plan/input.c plan/relation.c plan/join.c plan/unnest.c plan/nested.c plan/arrays.c plan/group.c plan/time_window.c
+            plan/statements.c plan/connector.c plan/inferred.c plan/topic.c plan/topic_options.c plan/input.c plan/relation.c plan/join.c plan/unnest.c plan/nested.c plan/arrays.c plan/group.c plan/time_window.c
             plan/top.c plan/distinct.c plan/offset.c plan/nodes.c plan/typed.c plan/zones.c plan/union.c plan/unread.c
             plan/changing.c plan/deletions.c plan/diff.c plan/heirs.c plan/carry.c plan/settle.c plan/temporal.c
             plan/explain.c plan/exact.c plan/advice.c plan/table.c plan/rising.c plan/bounds.c plan/epoch.c plan/partition.c

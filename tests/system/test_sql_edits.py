@@ -164,6 +164,15 @@ def test_29_edits(own_cluster, monkeypatch, tmp_path):
     assert "partial_totals" not in own_cluster.json("weirctl", "sql", "describe", "total-where")
 
 
+def test_a_total_drops_an_aggregate_without_consent(own_cluster, monkeypatch):
+    text = "CREATE TABLE f (k INT, v INT);" + output("s", "SELECT k, {} FROM f GROUP BY k")
+    app = Application(own_cluster, text.format("MAX(v) AS most, SUM(v) AS total"), {"k": 1, "v": 5})
+    expire_input(own_cluster, monkeypatch)
+    assert "--accept-loss" in try_update(own_cluster, text.format("MIN(v) AS most, SUM(v) AS total")).stderr
+    app.update(text.format("SUM(v) AS total"), {"k": 1, "v": 2})
+    assert rows_of(own_cluster, "s")[-1] == (1, 7)
+
+
 def test_edits_of_stopped_applications_with_further_state(own_cluster, monkeypatch, tmp_path):
     own_cluster.run("weirctl", "stream", "create", "names", "--shards", "1", "--retention", "7d")
     own_cluster.create("others", 1)

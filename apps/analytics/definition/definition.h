@@ -84,7 +84,8 @@ struct definition_body {
     struct stored_table stored[DEFINITION_TABLES_MAX]; /* or where they are */
     size_t table_count;
     uint32_t revision;
-    bool reads_keys;          /* as plan_reads_keys(); only from SQL_RULES_3 on */
+    /* As plan_reads_keys(), and the opposite of plan_given.is_of_1_2; only from SQL_RULES_3 on. */
+    bool reads_keys;
     uint32_t loss_version;    /* for reports: the last one that has lost state; 0: none */
     uint32_t repeats_version; /* the last one for which the user has accepted repeated results */
     int64_t lossless_ms;      /* when its update was found to lose no state; 0: it may lose some */
@@ -93,6 +94,7 @@ struct definition_body {
     struct parallelism parallelism;
     struct bytes api; /* how AWS's API sees it (lib/analytics/configuration.h); may be empty */
     struct bytes reads, writes; /* names of streams, between commas: see streams.h */
+    struct bytes registry;      /* the target whose schemas it reads, and no other; may be empty */
 };
 
 static inline enum sql_rules definition_rules(const struct definition_body *body)

@@ -12,6 +12,8 @@
  *             RANGE  first, end                         of that shard, for its watermark
  *             ROWS   key, sequence number, typed rows   of one record
  *             RECORD key, sequence number, data         one with errors, which the writer reports
+ *             PARSED key, sequence number, data, typed rows and errors
+ *                                                       the same, if it cannot be read from `data` alone
  *             EVENT  side of the watermark, time        of a row that went to another writer
  *
  * An EVENT is sent for each row whose event time is the highest so far of its RANGE in its
@@ -27,7 +29,8 @@
 #include "lib/sql/task/task.h"
 
 enum { EXCHANGE_PIECE_BYTES = 512 * 1024 };
-enum exchange_item { ITEM_SOURCE, ITEM_ROWS, ITEM_RECORD, ITEM_EVENT, ITEM_RANGE };
+enum exchange_item { ITEM_SOURCE, ITEM_ROWS, ITEM_RECORD, ITEM_EVENT, ITEM_RANGE, ITEM_PARSED };
+enum { PARSED_MALFORMED = -1, PARSED_COERCION = -2 }; /* in place of a row's number of columns */
 
 /* ---- a reader's side ---- */
 
@@ -76,7 +79,8 @@ struct lane {
     struct buf block;
     int64_t from_ms, until_ms;
     struct reader items;
-    struct buf *used; /* blocks from which rows may still borrow */
+    struct bytes parsed; /* the rows and errors of a `record` from ITEM_PARSED */
+    struct buf *used;    /* blocks from which rows may still borrow */
     size_t used_count, used_capacity;
 };
 void lane_release(struct lane *lane);

@@ -1,3 +1,5 @@
+#include <stdio.h>
+
 #include "apps/analytics/exchange/exchange.h"
 #include "base/array.h"
 #include "base/check.h"
@@ -18,14 +20,28 @@ void lane_release(struct lane *lane)
     free(lane->used);
 }
 
+static void read_error(struct reader *in, int64_t kind, const struct record_sink *sink)
+{
+    struct record_error error = {.name = kind == PARSED_COERCION ? "COERCION" : "MALFORMED_RECORD"};
+    struct bytes text = bytes_decode(in);
+    (void)snprintf(error.text, sizeof(error.text), "%.*s", (int)text.size,
+                   text.size > 0 ? (const char *)text.data : "");
+    sink->error(sink->context, &error);
+}
+
 /* For task_record.read. */
 static void read_rows(const void *context, struct bytes data, const struct record_sink *sink)
 {
     static const struct record_error damaged = {
         .name = "MALFORMED_RECORD", .text = "a row in the exchange between tasks is damaged"};
     const struct plan_stream *stream = context;
-    for (struct reader in = reader_of(data); in.rest.size > 0;) {
-        bool fits = integer_decode(&in) == (int64_t)stream->count;
+    for (struct reader in = reader_of(data); in.rest.size > 0 && !in.failed;) {
+        int64_t count = integer_decode(&in);
+        if (count < 0 && !in.failed) {
+            read_error(&in, count, sink);
+            continue;
+        }
+        bool fits = count == (int64_t)stream->count;
         row_decode(&in, stream->types + COLUMN_FIRST, stream->count,
                    sink->batch->columns + sink->first, sink->batch->count);
         if (!fits || in.failed) {
@@ -34,6 +50,14 @@ static void read_rows(const void *context, struct bytes data, const struct recor
         }
         sink->row(sink->context);
     }
+}
+
+/* Likewise. The record's data is only for the error stream. */
+static void read_parsed(const void *context, struct bytes data, const struct record_sink *sink)
+{
+    const struct lane *lane = context;
+    (void)data;
+    read_rows(&lane->plan->streams[lane->plan->inputs[lane->input].stream], lane->parsed, sink);
 }
 
 static struct bytes take_text(struct reader *in)
@@ -76,7 +100,12 @@ static void take_item(struct lane *lane)
     }
     record->read = item == ITEM_ROWS ? read_rows : NULL;
     record->read_context = &lane->plan->streams[lane->plan->inputs[lane->input].stream];
-    in->failed |= item < ITEM_ROWS || item > ITEM_EVENT;
+    if (item == ITEM_PARSED) {
+        lane->parsed = bytes_decode(in);
+        record->read = read_parsed;
+        record->read_context = lane;
+    }
+    in->failed |= item < ITEM_ROWS || item > ITEM_PARSED;
     lane->has_record = !in->failed && record->time_ms >= lane->time_ms;
 }
 

@@ -165,10 +165,16 @@ static struct encoder *begin_item(const struct sender *sender, struct outgoing *
 static void add_rows(const struct sender *sender, struct outgoing *lane)
 {
     const struct task_record *record = sender->record;
-    struct encoder *out = begin_item(sender, lane, sender->has_errors ? ITEM_RECORD : ITEM_ROWS);
+    enum exchange_item item = !sender->has_errors ? ITEM_ROWS
+                              : record->parts     ? ITEM_PARSED
+                                                  : ITEM_RECORD;
+    struct encoder *out = begin_item(sender, lane, item);
     add_text(out, record->key);
     add_text(out, record->sequence_number);
     bytes_encode(out, sender->has_errors ? record->data : encoded(&lane->rows));
+    if (item == ITEM_PARSED) {
+        bytes_encode(out, encoded(&lane->rows));
+    }
     (void)encoder_reset(&lane->rows);
 }
 
@@ -235,6 +241,12 @@ static void on_error(void *context, const struct record_error *error)
     sender->has_errors = sender->options.writers == 1;
     sender->counts.errors += !sender->has_errors;
     sender->last_error = sender->has_errors ? NULL : error->name;
+    if (sender->has_errors && sender->record->parts) {
+        struct encoder *rows = &sender->lanes[0].rows;
+        integer_encode(rows,
+                       strcmp(error->name, "COERCION") == 0 ? PARSED_COERCION : PARSED_MALFORMED);
+        bytes_encode(rows, bytes_of_string(error->text));
+    }
 }
 
 /* The writer that computes a record counts it, so that its errors are in the same tally. */
@@ -258,13 +270,16 @@ const char *sender_take_error(struct sender *sender)
 void sender_put(struct sender *sender, size_t input, uint32_t shard,
                 const struct task_record *record)
 {
-    const struct record_sink sink = {.batch = sender->row,
-                                     .first = COLUMN_FIRST,
-                                     .arena = &sender->texts,
-                                     .row = on_row,
-                                     .error = on_error,
-                                     .context = sender,
-                                     .key = record->key};
+    struct record_parts parts;
+    const struct record_sink sink = {
+        .batch = sender->row,
+        .first = COLUMN_FIRST,
+        .arena = &sender->texts,
+        .row = on_row,
+        .error = on_error,
+        .context = sender,
+        .key = record->key,
+        .parts = task_record_parts(record, sender->options.plan, input, &parts)};
     CHECK(record->time_ms >= sender->options.from_ms);
     sender->record = record;
     sender->input = input;

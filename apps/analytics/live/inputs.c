@@ -35,6 +35,7 @@ static uint64_t column_hash(const struct plan *plan, const struct plan_input *in
     uint64_t hash = lineage_mix_text(type_hash(plan, c->type), c->name);
     hash = lineage_mix_text(hash + (input->format.kind == RECORD_CSV ? index : 0), c->path);
     hash = lineage_mix(hash, c->not_null + 2U * c->is_key + 4U * c->takes_epoch + 8U * c->any_case);
+    hash = c->part != PART_VALUE ? lineage_mix_text(hash + c->part, c->part_name) : hash;
     return c->is_unused && !c->is_key ? 0 : hash;
 }
 

@@ -12,6 +12,7 @@ enum {
     QUEUE_MAX = 2,
     READ_WAIT_MS = 1000,
     IDLE_PAUSE_MS = 50,
+    SCHEMA_PAUSE_MS = 5, /* while a schema is on its way */
     IDLE_MARGIN_MS = 150,
     PROMISE_MARGIN_MS = 50,  /* by which clocks of brokers may differ: the next leader's counts */
     POSITION_MS = 1000,      /* between two positions that are stored */
@@ -45,6 +46,22 @@ struct shard {
     struct lane lane;     /* if it is a shard of the exchange */
 };
 
+/* What the registry has said of the schema of the last key, or of the last value. */
+struct known_schema {
+    struct framing framing; /* without its payload */
+    bool is_known;
+    const struct serde_schema *schema; /* NULL: it cannot be used, because of `error` */
+    struct error error;
+};
+
+struct live_schemas {
+    struct registry *registry; /* NULL: the plan needs none */
+    struct schema_finder finder;
+    struct known_schema key, value;
+    bool is_waiting;                        /* the next record is */
+    char trouble[DEFINITION_TROUBLE_BYTES]; /* as live_counts.waiting */
+};
+
 struct outputs;
 
 struct live {
@@ -64,6 +81,7 @@ struct live {
     size_t done_count, done_capacity;
     struct arena texts; /* sequence numbers, ditto */
     struct outputs *outputs;
+    struct live_schemas schemas;
     int64_t reach_ms;         /* before options.resume_ms, of all windows together */
     int64_t clock_offset_ms;  /* the cluster's time minus the steady clock; 0: unknown */
     uint64_t position_due_ms; /* the next call of options.position, by the steady clock */
@@ -94,6 +112,18 @@ bool shard_update(struct shard *shard);
 bool shard_advance_lane(struct shard *shard);
 bool shards_are_at_tip(const struct live *live);
 void shards_close(struct live *live);
+
+/* ---- parts of records, and their schemas ---- */
+
+/* False: live.error. */
+bool parts_open(struct live *live);
+void parts_close(struct live *live);
+/* Before each round: asks the registry again, which so notices a change of its target. */
+void parts_begin_round(struct live *live);
+/* Of the shard's next record: *out is `room`, or NULL if the input needs none. False: the record must wait
+ * for a schema, or else live.error says why it cannot be read. */
+bool parts_of_record(struct live *live, const struct shard *shard, struct record_parts *room,
+                     const struct record_parts **out);
 
 /* ---- outputs ---- */
 

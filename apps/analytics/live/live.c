@@ -5,7 +5,6 @@
 #include "apps/analytics/live/internal.h"
 #include "base/array.h"
 #include "base/clock.h"
-#include "base/minmax.h"
 
 static void on_rows(void *context, size_t shard, size_t stream, const struct batch *rows,
                     const struct weir_mark *marks)
@@ -43,7 +42,8 @@ static void mark_if_counted(const struct live *live, size_t input, uint32_t shar
     }
 }
 
-static void put_record(struct live *live, const struct shard *shard)
+static void put_record(struct live *live, const struct shard *shard,
+                       const struct record_parts *parts)
 {
     const struct weir_read_record *record = &shard->queue[0]->records[shard->at];
     struct task_record out = {
@@ -52,6 +52,7 @@ static void put_record(struct live *live, const struct shard *shard)
         .data = bytes_of(record->data, record->data_size),
         .shard = bytes_of_string(shard->id),
         .range = shard->range,
+        .parts = parts,
     };
     if (live->options->plan->needs_sequence_numbers) {
         char number[WEIR_SEQUENCE_NUMBER_BYTES];
@@ -70,7 +71,12 @@ static bool next_record(struct live *live, struct shard *shard)
         course_put(&live->course, shard->number, shard->lane.input, &record);
         return shard_advance_lane(shard);
     }
-    put_record(live, shard);
+    struct record_parts room;
+    const struct record_parts *parts;
+    if (!parts_of_record(live, shard, &room, &parts)) {
+        return live->schemas.is_waiting;
+    }
+    put_record(live, shard, parts);
     if (++shard->at == shard->queue[0]->count) {
         if (!ARRAY_ROOM(live->done, live->done_count, live->done_capacity)) {
             return live_fail(live, WEIR_NO_MEMORY, "out of memory");
@@ -133,7 +139,10 @@ static bool take_round(struct live *live)
     size_t next;
     int least = position_is_due(live) && live->course.is_in_order ? 0 : ROUND_RECORDS;
     uint64_t until_ms = clock_steady_ms() + ROUND_MS;
-    for (int i = 0; (next = course_next(&live->course, i >= least)) != SIZE_MAX; i++) {
+    parts_begin_round(live);
+    for (int i = 0;
+         !live->schemas.is_waiting && (next = course_next(&live->course, i >= least)) != SIZE_MAX;
+         i++) {
         if (!next_record(live, live->by_number[next])) {
             return false;
         }
@@ -159,15 +168,19 @@ static struct live_counts counts_of(const struct live *live)
 {
     const struct task_counts counts =
         live->sender ? sender_counts(live->sender) : task_counts(live->course.task);
-    return (struct live_counts){.records = counts.records,
-                                .errors = counts.errors,
-                                .input_gaps = live->input_gaps,
-                                .spilled_bytes = counts.spilled_bytes,
-                                .put = outputs_count(live->outputs),
-                                .time_ms = live->course.last,
-                                .is_short = live->course.is_short,
-                                .shifted_outputs = live->course.shifted_outputs,
-                                .has_gap = live->has_gap};
+    struct live_counts all = {.records = counts.records,
+                              .errors = counts.errors,
+                              .input_gaps = live->input_gaps,
+                              .spilled_bytes = counts.spilled_bytes,
+                              .put = outputs_count(live->outputs),
+                              .time_ms = live->course.last,
+                              .is_short = live->course.is_short,
+                              .shifted_outputs = live->course.shifted_outputs,
+                              .has_gap = live->has_gap};
+    if (live->schemas.is_waiting) {
+        memcpy(all.waiting, live->schemas.trouble, sizeof(all.waiting));
+    }
+    return all;
 }
 
 /* What was put must be stored before the position is. */
@@ -200,6 +213,9 @@ static bool step(struct live *live)
 {
     bool has_more = course_next(&live->course, false) != SIZE_MAX;
     uint32_t wait_ms = course_is_at_limit(&live->course) ? live->idle_ms / 10 : live->idle_ms;
+    if (live->schemas.is_waiting) {
+        clock_sleep_ms(live->schemas.trouble[0] != '\0' ? IDLE_PAUSE_MS : SCHEMA_PAUSE_MS);
+    }
     return shards_take(live, has_more ? 0 : wait_ms) && take_round(live);
 }
 
@@ -231,7 +247,7 @@ static bool run(struct live *live)
         course_drain(&live->course, options->drain);
         return task_is_good(live) && outputs_flush(live->outputs, &live->error);
     }
-    if (!shards_begin(live)) {
+    if (!parts_open(live) || !shards_begin(live)) {
         return false;
     }
     for (;;) {
@@ -301,6 +317,7 @@ enum weir_status live_run(const struct live_options *options, struct weir_error 
         *error = live.error;
     }
     shards_close(&live);
+    parts_close(&live);
     if (has_course) {
         *options->counts = counts_of(&live);
     }
@@ -315,87 +332,4 @@ enum weir_status live_run(const struct live_options *options, struct weir_error 
     (void)pthread_cond_destroy(&live.news);
     (void)pthread_mutex_destroy(&live.lock);
     return error->status;
-}
-
-/* ---- samples ---- */
-
-enum { FURTHER_SAMPLE_MS = 5000 };
-
-static uint32_t sample_time_left_ms(uint64_t until_ms)
-{
-    uint64_t now_ms = clock_steady_ms();
-    return now_ms < until_ms ? (uint32_t)(until_ms - now_ms) : 1;
-}
-
-static bool wants_further_records(struct sample *sample, uint64_t until_ms)
-{
-    if (clock_steady_ms() >= until_ms) {
-        sample_cut_short(sample);
-    }
-    return !sample_is_full(sample) && sample_has_empty_column(sample);
-}
-
-/* The first read adds up to *most records. Later ones are only for empty columns, and may fail. */
-static enum weir_status sample_shard(struct weir_reader *reader, size_t *most, uint32_t timeout_ms,
-                                     uint64_t until_ms, struct sample *sample,
-                                     struct weir_error *error)
-{
-    for (bool is_first = true, goes_on = true; goes_on; is_first = false) {
-        struct weir_records *records = NULL;
-        enum weir_status status = weir_reader_get(
-            reader, is_first ? timeout_ms : sample_time_left_ms(until_ms), &records, error);
-        if (status != WEIR_OK) {
-            sample_cut_short(sample);
-            return is_first ? status : WEIR_OK;
-        }
-        for (size_t k = 0; k < records->count; k++) {
-            struct bytes record = bytes_of(records->records[k].data, records->records[k].data_size);
-            if (is_first && *most > 0) {
-                sample_add(sample, record);
-                (*most)--;
-            } else {
-                sample_add_further(sample, record);
-            }
-        }
-        goes_on = records->count > 0 && records->records_behind > 0 &&
-                  wants_further_records(sample, until_ms);
-        weir_records_free(records);
-    }
-    return WEIR_OK;
-}
-
-enum weir_status live_sample(struct weir_client *client, const char *name, size_t most,
-                             uint32_t timeout_ms, struct sample *sample, struct weir_error *error)
-{
-    const struct weir_reader_options from = {.from = WEIR_TRIM_HORIZON,
-                                             .confirm_tip = true,
-                                             .deaggregate = true,
-                                             .read_bytes = 65536,
-                                             .uncounted = true};
-    struct weir_stream *stream = NULL;
-    enum weir_status status = weir_stream_describe(client, name, false, timeout_ms, &stream, error);
-    uint64_t until_ms = clock_steady_ms() + min_u64(FURTHER_SAMPLE_MS, timeout_ms / 2);
-    for (uint32_t i = 0;
-         status == WEIR_OK && (most > 0 || wants_further_records(sample, until_ms)) &&
-         i < stream->shard_count;
-         i++) {
-        struct weir_reader *reader = NULL;
-        if (strcmp(stream->shards[i].state, "DELETED") == 0 ||
-            strcmp(stream->shards[i].state, "WAITING") == 0) {
-            continue;
-        }
-        bool is_needed = most > 0;
-        uint32_t wait_ms = is_needed ? timeout_ms : sample_time_left_ms(until_ms);
-        status = weir_reader_open(client, name, i, &from, wait_ms, &reader, error);
-        if (status == WEIR_OK) {
-            status = sample_shard(reader, &most, wait_ms, until_ms, sample, error);
-        }
-        if (status != WEIR_OK && !is_needed) {
-            sample_cut_short(sample);
-            status = WEIR_OK;
-        }
-        weir_reader_close(reader);
-    }
-    weir_stream_free(stream);
-    return status;
 }

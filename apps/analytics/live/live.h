@@ -12,6 +12,7 @@
 #include "apps/analytics/live/course.h"
 #include "apps/analytics/live/handover.h"
 #include "apps/analytics/schedule/schedule.h"
+#include "apps/registry/registry.h"
 #include "lib/sql/task/task.h"
 
 /* The part of an application that one of its tasks runs. Zeroed: all of it. */
@@ -44,6 +45,7 @@ struct live_options {
     bool has_from;                   /* else each input's START AT, and what comes from now on */
     bool until_now;                  /* ends when all was read that is there */
     uint32_t timeout_ms;
+    const char *registry; /* the target, if the plan needs a schema registry */
     /* The records of each reference table, whole files. */
     const struct bytes *tables;
     /* Rows of the streams that the plan exports; borrowed for the call. May be NULL. */
@@ -88,7 +90,9 @@ struct live_counts {
     int64_t from_ms;     /* while `position` is called: from when its windows need records */
     bool is_short; /* it put nothing, and must run again with a new plan, to read older records */
     uint32_t shifted_outputs; /* or to rewrite these, as in struct course */
-    bool has_gap;             /* the exchange is gone, or lacks rows */
+    char waiting
+        [DEFINITION_TROUBLE_BYTES]; /* why the next record waits for its schema; "": it does not */
+    bool has_gap;                   /* the exchange is gone, or lacks rows */
 };
 
 /* For output_end.output: changes with the producer identity of this output of the plan. Never 0. */
@@ -107,7 +111,23 @@ struct common_outputs live_compare_outputs(const struct plan *old, struct bytes 
  * application cannot go on. */
 enum weir_status live_run(const struct live_options *options, struct weir_error *error);
 
+/* Finds the target of the schema registry that a text selects. Blocks. INVALID with a message: there is no
+ * such target, or there are several. */
+enum weir_status live_choose_registry(struct weir_client *client, uint32_t timeout_ms,
+                                      const struct registry_choice *choice,
+                                      char out[REGISTRY_NAME_BYTES], struct weir_error *error);
+
+struct sample_request {
+    struct weir_client *client;
+    const char *stream;
+    size_t most; /* records */
+    uint32_t timeout_ms;
+    /* For records with a registry's header. NULL: they are sampled as they are. */
+    const struct registry_choice *choice;
+    char registry[REGISTRY_NAME_BYTES]; /* set to the target that was asked; "": none was */
+};
+
 /* Adds records of the stream to a sample, up to `most`, and further ones while a column is empty.
- * NOT_FOUND: there is no such stream. */
-enum weir_status live_sample(struct weir_client *client, const char *name, size_t most,
-                             uint32_t timeout_ms, struct sample *sample, struct weir_error *error);
+ * NOT_FOUND: there is no such stream. UNAVAILABLE also if a schema cannot be fetched. */
+enum weir_status live_sample(struct sample_request *request, struct sample *sample,
+                             struct weir_error *error);

@@ -163,7 +163,8 @@ uint32_t shape_columns_sum(uint32_t sum, const struct record_column *columns, si
         const uint32_t type[] = {c->type.kind, c->type.precision, c->type.scale, c->type.length,
                                  c->not_null};
         sum = crc32c(crc32c(sum, type, sizeof(type)), c->name.data, c->name.size);
-        sum = crc32c(sum, c->path.data, c->path.size);
+        sum = crc32c(sum + c->part, c->path.data, c->path.size);
+        sum = crc32c(sum, c->part_name.data, c->part_name.size);
     }
     return sum;
 }

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <time.h>
 #include <weir/control.h>
+#include <weir/details.h>
 
 #include "apps/analytics/live/internal.h"
 #include "apps/analytics/live/owners.h"
@@ -104,8 +105,11 @@ static bool begin(struct live *live, size_t input, uint32_t number, int64_t pare
     }
     char stream[WEIR_STREAM_NAME_BYTES];
     (void)snprintf(stream, sizeof(stream), "%.*s", (int)source.size, (const char *)source.data);
-    enum weir_status status = weir_reader_open_async(live->options->client, stream, number, from,
-                                                     live->options->timeout_ms, on_opened, shard);
+    bool needs_parts =
+        live->stage != STAGE_COMPUTE && plan_input_needs_parts(live->options->plan, input);
+    enum weir_status status = (needs_parts ? weir_reader_open_detailed_async
+                                           : weir_reader_open_async)(
+        live->options->client, stream, number, from, live->options->timeout_ms, on_opened, shard);
     if (status != WEIR_OK) {
         shard->is_asked = false;
         return live_fail(live, status, weir_status_text(status));

@@ -143,7 +143,7 @@ static bool is_lost_in_update(const struct outlook *o, const struct op_diff *old
         return true;
     }
     return !old->op->kind->takes_any_order && !old->op->table &&
-           (!op_diff_continues(old) || old->drops_aggregates) && is_lost(o, old);
+           (!op_diff_continues(old) || old->changes_aggregates) && is_lost(o, old);
 }
 
 static void add_fate(const struct outlook *o, struct forecast *out, enum fate fate,

@@ -145,7 +145,8 @@ static enum weir_status fetch_may_read_keys(struct preparation *p, struct weir_e
 {
     plan_keep_text_keys(p->plan, false);
     p->may_read_keys = false;
-    return plan_reads_keys(p->plan) && p->worker_rules >= DEFINITION_REVISION
+    return (plan_reads_keys(p->plan) || p->plan->uses_topics) &&
+                   p->worker_rules >= DEFINITION_REVISION
                ? admin_has_version_8(p->client, p->timeout_ms, &p->may_read_keys, error)
                : WEIR_OK;
 }
@@ -180,14 +181,17 @@ static void note_totals(const struct preparation *p, const struct plan_diff *dif
     }
 }
 
-/* An ordinary update leaves the keys of tombstones as they are read, so it needs no consent for them.
- * `before` is NULL if there is no old plan. Both plans are set to what their bodies say. */
+/* An ordinary update leaves keys and times as they are read, so it needs no consent for them. Only a text that
+ * release 1.2 refuses has no choice. `before` is NULL if there is no old plan. Both plans are set to what
+ * their bodies say. */
 static void choose_key_reading(const struct preparation *p, struct plan *before, struct plan *after,
                                struct definition_body *body)
 {
-    bool may_change = !before || !plan_reads_keys(before) || p->starts_over || p->is_upgrade;
+    bool may_change = !before || !(plan_reads_keys(before) || before->topic_input.line != 0) ||
+                      p->starts_over || p->is_upgrade || after->exceeds_1_2;
     plan_keep_text_keys(after, false);
-    body->reads_keys = after->rules >= SQL_RULES_3 && plan_reads_keys(after) &&
+    body->reads_keys = after->rules >= SQL_RULES_3 &&
+                       (plan_reads_keys(after) || after->uses_topics) &&
                        (p->old->reads_keys || (p->may_read_keys && may_change));
     plan_keep_text_keys(after, !body->reads_keys);
     if (before) {
@@ -195,20 +199,69 @@ static void choose_key_reading(const struct preparation *p, struct plan *before,
     }
 }
 
+static bool reads_create_time(const struct plan *plan)
+{
+    bool reads = false;
+    for (size_t i = 0; i < plan->input_count; i++) {
+        const struct plan_stream *stream = &plan->streams[plan->inputs[i].stream];
+        for (size_t k = 0; k < stream->count; k++) {
+            reads |= stream->columns[k].part == PART_CREATE_TIME && !stream->columns[k].is_unused;
+        }
+    }
+    return reads;
+}
+
+static enum weir_status replace_old(const struct preparation *p, struct plan *after,
+                                    struct definition_body *body, struct forecast *out,
+                                    struct weir_error *error);
+
+/* As replace_old(), for a text that is to read its topics as release 1.2 did. */
+static enum weir_status replace_as_in_1_2(const struct preparation *p, const struct plan *after,
+                                          struct definition_body *body, struct forecast *out,
+                                          struct weir_error *error)
+{
+    const struct plan_given given = {.is_of_1_2 = true, .rules = after->rules};
+    struct plan *plan = plan_new(body->sql, &given, &(struct sql_errors){0});
+    struct preparation older = *p;
+    older.may_read_keys = false;
+    enum weir_status status =
+        plan
+            ? replace_old(&older, plan, body, out, error)
+            : call_fail(
+                  error, WEIR_INVALID,
+                  "this SQL reads or writes topics in a way that release 1.2 does not know: finish the upgrade of the cluster and its workers first");
+    if (status == WEIR_OK && reads_create_time(after)) {
+        sql_error_add(
+            &out->warnings, after->topic_input,
+            p->may_read_keys
+                ? "weirctl sql upgrade gives it the create time"
+                : "run weirctl sql upgrade when the cluster and its workers are upgraded",
+            "warning: as in release 1.2, the time of this topic's records is their time of arrival");
+    }
+    plan_free(plan);
+    return status;
+}
+
 /* `after`: the new text under some rules. */
 static enum weir_status replace_old(const struct preparation *p, struct plan *after,
                                     struct definition_body *body, struct forecast *out,
                                     struct weir_error *error)
 {
+    const struct plan_given given = {.is_lenient = true,
+                                     .is_stored = true,
+                                     .is_of_1_2 = !p->old->reads_keys,
+                                     .rules = definition_rules(p->old)};
+    struct plan *before =
+        p->old->sql.size > 0 ? plan_new(p->old->sql, &given, &(struct sql_errors){0}) : NULL;
     body->revision = after->rules;
+    choose_key_reading(p, before, after, body);
+    if (after->uses_topics && !body->reads_keys) {
+        plan_free(before);
+        return replace_as_in_1_2(p, after, body, out, error);
+    }
     if (p->old->sql.size == 0) {
-        choose_key_reading(p, NULL, after, body);
         return WEIR_OK;
     }
-    const struct plan_given given = {
-        .is_lenient = true, .is_stored = true, .rules = definition_rules(p->old)};
-    struct plan *before = plan_new(p->old->sql, &given, &(struct sql_errors){0});
-    choose_key_reading(p, before, after, body);
     bool has_new_workers = p->worker_rules >= SQL_RULES_3; /* after 1.0 */
     struct plan_diff diff = {.before = definition_diff_side(p->old, before),
                              .after = definition_diff_side(body, after),
@@ -370,6 +423,23 @@ static void set_consents(const struct preparation *p, const struct forecast *for
     body->loss_version = p->starts_over ? 0 : loses ? p->version : p->old->loss_version;
 }
 
+/* An update that names no registry keeps the one that the application has. */
+static enum weir_status choose_registry(const struct preparation *p, struct definition_body *body,
+                                        struct weir_error *error)
+{
+    struct registry_choice choice = p->plan->registry;
+    char name[REGISTRY_NAME_BYTES] = "";
+    if (choice.name.size == 0 && choice.url.size == 0) {
+        choice.name = p->old->registry;
+    }
+    enum weir_status status =
+        choice.place.line != 0
+            ? live_choose_registry(p->client, p->timeout_ms, &choice, name, error)
+            : WEIR_OK;
+    body->registry = arena_copy(&p->plan->arena, bytes_of_string(name));
+    return status;
+}
+
 enum weir_status definition_prepare(const struct preparation *p, struct definition_body *body,
                                     struct forecast *out, struct weir_error *error)
 {
@@ -386,6 +456,7 @@ enum weir_status definition_prepare(const struct preparation *p, struct definiti
     struct preparation complete = *p;
     status = status == WEIR_OK ? fetch_worker_rules(p, &complete.worker_rules, error) : status;
     status = status == WEIR_OK ? fetch_may_read_keys(&complete, error) : status;
+    status = status == WEIR_OK ? choose_registry(p, body, error) : status;
     const bool has_keys = plan_reads_keys(plan);
     if (status != WEIR_OK) {
         return status;
@@ -408,6 +479,12 @@ enum weir_status definition_prepare(const struct preparation *p, struct definiti
             &out->warnings, plan->keyed_input,
             "upgrade it again when the upgrade of the cluster and its workers is finished",
             "warning: as in release 1.2, a tombstone whose key is JSON or binary deletes no row");
+    }
+    if (p->old->sql.size > 0 && !p->old->reads_keys && body->reads_keys && !p->starts_over &&
+        plan->topic_input.line != 0 && reads_create_time(plan)) {
+        sql_error_add(
+            &out->warnings, plan->topic_input, NULL,
+            "warning: from this version on, the time of a topic's records is their create time");
     }
     set_consents(p, out, body);
     return status;

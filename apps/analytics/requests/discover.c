@@ -40,8 +40,11 @@ void request_discover(struct request *request, const char *stream)
 {
     struct weir_error error = {.status = WEIR_NO_MEMORY};
     struct sample *sample = sample_new(&request->arena);
-    if (sample == NULL || live_sample(request->client, stream, SAMPLE_RECORDS, REQUEST_CALL_MS,
-                                      sample, &error) != WEIR_OK) {
+    struct sample_request asked = {.client = request->client,
+                                   .stream = stream,
+                                   .most = SAMPLE_RECORDS,
+                                   .timeout_ms = REQUEST_CALL_MS};
+    if (sample == NULL || live_sample(&asked, sample, &error) != WEIR_OK) {
         request_fail(request, &error);
         return;
     }

@@ -252,6 +252,9 @@ static bool on_data_key(void *context, const char *exchange, struct weir_error *
 static bool on_round(void *context)
 {
     struct run *run = context;
+    if (strcmp(run->counts.waiting, run->counted.waiting) != 0) {
+        set_trouble(run->runner, run->counts.waiting);
+    }
     publish_counts(run);
     tenancy_tend(run);
     tally_tend(run);
@@ -279,7 +282,7 @@ static void report_stall(struct run *run)
     for (size_t i = 0; i < plan->operator_count && !is_stalled; i++) {
         is_stalled = watermark_is_stalled(plan->operators[i], text, sizeof(text));
     }
-    if (!is_stalled || !run->is_stalled) {
+    if ((!is_stalled || !run->is_stalled) && run->counts.waiting[0] == '\0') {
         const char *warning = is_stalled ? "" : repeats_warning(run->runner);
         warning = warning[0] != '\0' ? warning : tally_left_out_warning(run->runner);
         const char *advice = run->snapshot_trouble[0] != '\0' ? run->snapshot_trouble : warning;
@@ -421,6 +424,7 @@ static void process(struct run *run)
         .from.from = body->from == DEFINITION_FROM_NOW ? WEIR_LATEST : WEIR_TRIM_HORIZON,
         .has_from = body->from != DEFINITION_FROM_TEXT,
         .timeout_ms = RUN_CALL_MS,
+        .registry = (const char *)arena_copy(&run->text.arena, body->registry).data,
         .tables = body->tables,
         .is_over = on_round,
         .position = on_position,

@@ -28,6 +28,7 @@ enum weir_status text_fetch(struct app_text *text, struct weir_client *client, c
     if (status == WEIR_OK && text->body.revision <= DEFINITION_REVISION) {
         text->given.rules = definition_rules(&text->body);
         text->given.is_lenient = text->body.revision == 0;
+        text->given.is_of_1_2 = !text->body.reads_keys;
         text->given.is_stored = true;
         text->plan = plan_new(text->body.sql, &text->given, &wrong);
     }

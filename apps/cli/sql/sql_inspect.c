@@ -46,8 +46,10 @@ static const struct plan_stream *find_stream(const struct plan *plan, const char
 static struct plan *plan_selecting(const char *name, const struct definition_body *body,
                                    const char *stream, struct arena *arena)
 {
-    const struct plan_given given = {
-        .is_lenient = body->revision == 0, .is_stored = true, .rules = definition_rules(body)};
+    const struct plan_given given = {.is_lenient = body->revision == 0,
+                                     .is_stored = true,
+                                     .is_of_1_2 = !body->reads_keys,
+                                     .rules = definition_rules(body)};
     struct sql_errors errors = {0};
     struct plan *plan = plan_new(body->sql, &given, &errors);
     const struct plan_stream *found = plan != NULL ? find_stream(plan, stream) : NULL;
@@ -55,6 +57,7 @@ static struct plan *plan_selecting(const char *name, const struct definition_bod
         plan->select = (size_t)(found - plan->streams); /* a SELECT would hide the deletions */
         plan->output_count = 0;
         plan_keep_text_keys(plan, !body->reads_keys);
+        plan->registry.name = body->registry;
         return plan;
     }
     struct bytes exact = found != NULL ? found->name : bytes_of_string(stream);
@@ -69,6 +72,7 @@ static struct plan *plan_selecting(const char *name, const struct definition_bod
     } else {
         plan->output_count = 0;
         plan_keep_text_keys(plan, !body->reads_keys);
+        plan->registry.name = body->registry;
     }
     return plan;
 }

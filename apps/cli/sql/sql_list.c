@@ -96,7 +96,8 @@ static void print_tasks(const struct application_status *status, struct parallel
 /* No worker reports that for a stopped application. */
 static bool body_lacks_correction(const struct definition_body *body)
 {
-    const struct plan_given given = {.is_stored = true, .rules = definition_rules(body)};
+    const struct plan_given given = {
+        .is_stored = true, .is_of_1_2 = !body->reads_keys, .rules = definition_rules(body)};
     struct plan *plan =
         given.rules >= SQL_RULES_2 ? plan_new(body->sql, &given, &(struct sql_errors){0}) : NULL;
     bool lacks = plan && plan->lacks_correction;

@@ -10,6 +10,7 @@
 #include "apps/cli/sql/sql.h"
 #include "base/clock.h"
 #include "lib/record/unmatched.h"
+#include "lib/sql/record/stated.h"
 
 enum { SAMPLE_RECORDS = 200, PROGRESS_EVERY_MS = 500 };
 
@@ -26,6 +27,16 @@ static void warn_of_empty_columns(const struct program *program, const char *nam
     }
 }
 
+static struct sample_request sample_request_of(const struct program *program, const char *stream,
+                                               const struct registry_choice *choice)
+{
+    return (struct sample_request){.client = program->client,
+                                   .stream = stream,
+                                   .most = SAMPLE_RECORDS,
+                                   .timeout_ms = program->timeout_ms,
+                                   .choice = choice};
+}
+
 static enum status sample_into(struct program *program, const char *name, struct statement *input,
                                struct arena *arena, struct error *error)
 {
@@ -35,9 +46,15 @@ static enum status sample_into(struct program *program, const char *name, struct
     if (!sample || !name) {
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
-    if (live_sample(program->client, name, SAMPLE_RECORDS, program->timeout_ms, sample, &why) !=
-        WEIR_OK) {
+    struct sample_request request = sample_request_of(program, name, &input->registry);
+    if (live_sample(&request, sample, &why) != WEIR_OK) {
         return error_set(error, (enum status)why.status, "%s", why.text);
+    }
+    const struct stated_sample *stated = sample_stated(sample);
+    if (stated) {
+        input->column_text = stated_column_text(stated, input->format.is_debezium, arena);
+        input->format.has_schema = request.registry[0] != '\0';
+        return STATUS_OK;
     }
     warn_of_empty_columns(program, name, sample);
     size_t count = sample_columns(sample, &input->format, &columns);
@@ -96,9 +113,16 @@ static int print_columns(const struct program *program, struct sample *sample, s
     struct record_format format;
     struct record_column *columns;
     struct json json = {0};
-    size_t count = sample_columns(sample, &format, &columns);
+    const struct stated_sample *stated = sample_stated(sample);
+    size_t count = stated ? 0 : sample_columns(sample, &format, &columns);
     json_object_begin(&json, NULL);
     json_array_begin(&json, "columns");
+    for (const struct stated_column *c = stated ? stated->columns : NULL; c; c = c->next) {
+        json_object_begin(&json, NULL);
+        json_text(&json, "name", c->name);
+        json_text(&json, "type", c->type);
+        json_object_end(&json);
+    }
     for (size_t i = 0; i < count; i++) {
         json_object_begin(&json, NULL);
         json_text(&json, "name", columns[i].name);
@@ -118,13 +142,19 @@ int run_sql_discover(struct program *program, const char *const *words)
     struct buf text = {0};
     struct sample *sample = sample_new(&arena);
     int exit_code = EXIT_CODE_OK;
-    if (!sample || live_sample(program->client, words[0], SAMPLE_RECORDS, program->timeout_ms,
-                               sample, &error) != WEIR_OK) {
+    const char *registry = args_given(&program->args, "--registry", 0);
+    const struct registry_choice choice = {.name = bytes_of_string(registry ? registry : "")};
+    struct sample_request request = sample_request_of(program, words[0], &choice);
+    if (!sample || live_sample(&request, sample, &error) != WEIR_OK) {
         exit_code = sample ? program_error(program, &error)
                            : program_fail(program, WEIR_NO_MEMORY, "out of memory");
     } else {
         warn_of_empty_columns(program, words[0], sample);
-        sample_print(sample, bytes_of_string(words[0]), bytes_of_string(words[0]), &text);
+        if (sample_stated(sample)) {
+            stated_print(sample_stated(sample), words[0], request.registry, &text);
+        } else {
+            sample_print(sample, bytes_of_string(words[0]), bytes_of_string(words[0]), &text);
+        }
         if (program->json) {
             exit_code = print_columns(program, sample, buf_bytes(&text));
         } else {
@@ -172,6 +202,7 @@ struct running {
     struct live_counts counts;
     const struct unmatched *late_fields; /* may be NULL */
     size_t late_fields_shown;
+    char waiting[DEFINITION_TROUBLE_BYTES]; /* as it was last shown */
     bool shows_progress, lacks_key, has_gaps;
     uint64_t progress_ms; /* clock_steady_ms(): when it is next due */
 };
@@ -185,6 +216,15 @@ static void warn_of_gaps(struct running *running, const struct live_counts *coun
             "%s: warning: the results lack records that expired unread, were lost, or were aggregated with keys of other shards\n",
             running->program->name);
     }
+}
+
+static void warn_of_waiting(struct running *running)
+{
+    const char *text = running->counts.waiting;
+    if (text[0] != '\0' && strcmp(text, running->waiting) != 0) {
+        (void)fprintf(stderr, "%s: warning: %s\n", running->program->name, text);
+    }
+    memcpy(running->waiting, text, sizeof(running->waiting));
 }
 
 static void warn_of_missing_key(struct running *running)
@@ -246,6 +286,7 @@ static bool is_over(void *context)
     if (clock_steady_ms() >= running->progress_ms) {
         print_progress(running, &running->counts);
         warn_of_missing_key(running);
+        warn_of_waiting(running);
         warn_of_late_fields(running);
         warn_of_gaps(running, &running->counts);
     }
@@ -311,6 +352,13 @@ int sql_run_plan(struct program *program, struct plan *plan, struct table_files 
     if (program->count && args_number(program->count, "--count", 1, UINT64_MAX - 1, &running.most,
                                       &wrong) != STATUS_OK) {
         return program_fail(program, WEIR_INVALID, "%s", wrong.text);
+    }
+    char registry[REGISTRY_NAME_BYTES] = "";
+    options.registry = registry;
+    if (plan->registry.place.line != 0 &&
+        live_choose_registry(program->client, program->timeout_ms, &plan->registry, registry,
+                             &error) != WEIR_OK) {
+        return program_error(program, &error);
     }
     running.show = show_new(program, plan, mode, running.most);
     int exit_code = running.show ? take_options(program, &options)

@@ -71,8 +71,13 @@ static bool allows_streams(struct analytics_call *call, const struct value *body
 
 static bool allows_body(struct analytics_call *call, const struct value *body)
 {
+    const char *registry = value_text(call->arena, body, "registry");
     return allows_streams(call, body, "reads", ACCESS_SOURCE) &&
-           allows_streams(call, body, "writes", ACCESS_DESTINATION);
+           allows_streams(call, body, "writes", ACCESS_DESTINATION) &&
+           (value_bytes(body, "registry").size == 0 ||
+            gateway_authorize_also(call->r, ACCESS_weir_UseRegistry, ACCESS_OWN,
+                                   gateway_resource(call->r, ARN_TARGET, registry, NULL),
+                                   "The application reads the schemas of this registry"));
 }
 
 /* Workers may use any stream, so the caller needs the permissions that the application uses. Those of

@@ -72,7 +72,7 @@ static bool match_aggregates(struct plan_diff *diff, size_t old, size_t heir)
         own->rereads |= places[k] == SIZE_MAX;
     }
     own->places = places;
-    diff->before.operators[old].drops_aggregates = dropped > 0;
+    diff->before.operators[old].changes_aggregates = dropped > 0 && own->rereads;
     return true;
 }
 

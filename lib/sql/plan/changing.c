@@ -267,6 +267,13 @@ bool plan_reads_keys(const struct plan *plan)
     return has_keys && !plan->keeps_text_keys;
 }
 
+bool plan_input_needs_parts(const struct plan *plan, size_t input)
+{
+    const struct record_format *format = &plan->inputs[input].format;
+    return format->has_parts ||
+           (format->tombstone_keys != TOMBSTONE_KEYS_TEXT && !plan->keeps_text_keys);
+}
+
 void plan_keep_text_keys(struct plan *plan, bool keeps)
 {
     plan->keeps_text_keys = keeps;

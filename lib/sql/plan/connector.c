@@ -1,18 +1,12 @@
 /* CREATE TABLE … WITH (…), with the options of Flink's and ksqlDB's connectors. A table that is
  * inserted into is a stream with an output; one that is only read is an input or a reference table. */
 
+#include "lib/sql/plan/connector.h"
+
 #include <stdio.h>
 
 #include "lib/record/times.h"
 #include "lib/sql/plan/differences.h"
-
-struct connector {
-    struct planner *planner;
-    struct statement *table;
-    bool is_file, is_internal;
-    const struct table_option *time, *time_format, *idle, *start, *json_key,
-        *partitioner; /* NULL: not given */
-};
 
 /* The text behind the first `mark`, or all of it. */
 static struct bytes behind(struct bytes text, const char *mark)
@@ -28,14 +22,20 @@ static bool take_connector(struct connector *c, const struct table_option *optio
 {
     c->is_internal = is_among(option->value, " print blackhole ");
     c->is_file |= is_among(option->value, " filesystem ");
-    return c->is_internal || is_among(option->value, " weir kinesis filesystem ");
+    c->is_upsert = is_among(option->value, " upsert-kafka ");
+    c->is_kafka = c->is_upsert || is_among(option->value, " kafka ");
+    if (c->is_kafka) {
+        topic_require(c->planner, option->place);
+    }
+    return c->is_internal || c->is_kafka || is_among(option->value, " weir kinesis filesystem ");
 }
 
 static bool take_stream(struct connector *c, const struct table_option *option)
 {
     c->table->target = behind(option->value, ":stream/");
     c->table->target_place = option->place;
-    return c->table->target.size > 0;
+    c->names_topic = is_among(option->name, " topic kafka_topic ");
+    return c->table->target.size > 0 && !memchr(option->value.data, ';', option->value.size);
 }
 
 static bool take_path(struct connector *c, const struct table_option *option)
@@ -48,11 +48,16 @@ static bool take_path(struct connector *c, const struct table_option *option)
 
 static bool take_format(struct connector *c, const struct table_option *option)
 {
-    c->table->format.is_debezium = is_among(option->value, " debezium-json ");
-    c->table->format.kind = is_among(option->value, " json debezium-json ") ? RECORD_JSON
-                            : is_among(option->value, " raw ")              ? RECORD_RAW
-                                                                            : RECORD_CSV;
-    return is_among(option->value, " json debezium-json raw csv delimited ");
+    struct record_format *format = &c->table->format;
+    format->is_debezium = is_among(option->value, " debezium-json ");
+    format->has_schema = false;
+    format->kind = is_among(option->value, " json debezium-json ") ? RECORD_JSON
+                   : is_among(option->value, " raw ")              ? RECORD_RAW
+                                                                   : RECORD_CSV;
+    c->format = option;
+    c->has_registry_format = false;
+    return is_among(option->value, " json debezium-json raw csv delimited ") ||
+           topic_take_format(c, option);
 }
 
 static bool take_compression(struct connector *c, const struct table_option *option)
@@ -77,7 +82,10 @@ static bool take_header(struct connector *c, const struct table_option *option)
 static bool take_start(struct connector *c, const struct table_option *option)
 {
     bool is_oldest = is_among(option->value, " trim_horizon earliest-offset ");
-    bool is_time = is_among(option->value, " at_timestamp ");
+    bool is_time = is_among(option->value, " at_timestamp timestamp ");
+    if (is_among(option->value, " timestamp ")) {
+        topic_require(c->planner, option->place);
+    }
     c->start = option;
     c->table->start = is_oldest ? START_TRIM_HORIZON : is_time ? START_AT_TIME : START_NOW;
     return is_oldest || is_time || is_among(option->value, " latest latest-offset ");
@@ -104,6 +112,10 @@ static bool take_time_standard(struct connector *c, const struct table_option *o
 
 static bool take_partitioner(struct connector *c, const struct table_option *option)
 {
+    if (is_among(option->value, " default ")) {
+        topic_require(c->planner, option->place);
+        return true;
+    }
     c->partitioner = option;
     c->table->format.partitioner =
         is_among(option->value, " random ") ? PARTITIONER_RANDOM : PARTITIONER_FIXED;
@@ -142,12 +154,6 @@ static bool take_time(struct connector *c, const struct table_option *option)
     return option->value.size > 0;
 }
 
-static bool take_key_format(struct connector *c, const struct table_option *option)
-{
-    c->json_key = is_among(option->value, " json ") ? option : NULL;
-    return c->json_key || is_among(option->value, " kafka ");
-}
-
 static const struct {
     const char *names;
     bool (*take)(struct connector *c, const struct table_option *option);
@@ -155,15 +161,16 @@ static const struct {
 } options[] = {
     {" connector connector.type ", take_connector,
      "write WITH ('stream' = 'name') for a stream of the cluster; weirctl delivery writes streams to files, databases and search"},
-    {" stream stream.arn topic kafka_topic ", take_stream, "name a stream of the cluster"},
+    {" stream stream.arn topic kafka_topic ", take_stream,
+     "name one stream of the cluster; UNION ALL combines several"},
     {" path connector.path ", take_path, "name a local file"},
     {" format format.type value.format value_format ", take_format,
-     "use 'json', 'csv', 'raw' or 'debezium-json'"},
+     "use 'json', 'csv', 'raw' or 'debezium-json', or with a schema registry 'avro-confluent', 'debezium-avro-confluent' or 'protobuf'"},
     {" compression ", take_compression, "use 'gzip' or 'none'"},
     {" csv.field-delimiter value_delimiter ", take_delimiter, "write ';', for example"},
     {" csv.header ", take_header, "write 'true' or 'false'"},
     {" scan.stream.initpos source.init.position scan.startup.mode ", take_start,
-     "use 'TRIM_HORIZON', 'LATEST' or 'AT_TIMESTAMP'"},
+     "use 'TRIM_HORIZON', 'LATEST' or 'AT_TIMESTAMP', or for a topic 'earliest-offset', 'latest-offset' or 'timestamp'; an application keeps its own position"},
     {" scan.stream.initpos-timestamp source.init.timestamp ", take_start_time,
      "write '2026-03-01T10:00:00Z', or seconds since 1970"},
     {" json.timestamp-format.standard ", take_time_standard, "use 'SQL' or 'ISO-8601'"},
@@ -174,7 +181,6 @@ static const struct {
     {" scan.watermark.idle-timeout ", take_idle, "write '1 min'"},
     {" timestamp timestamp_format ", take_time,
      "write TIMESTAMP = 'column', TIMESTAMP_FORMAT = 'yyyy-MM-dd HH:mm:ss'"},
-    {" key_format ", take_key_format, "use 'KAFKA' for plain text, or 'JSON'"},
 };
 
 /* Whether it concerns only how another engine reaches its streams, or what Weir does anyway. */
@@ -206,8 +212,7 @@ static bool has_no_effect(struct bytes name)
         "scan.stream.initpos-timestamp-format source.init.timestamp.format ");
 }
 
-/* Once in a file, so that there is room for warnings that matter more. */
-static void warn_of_no_effect(struct planner *planner, const struct table_option *option)
+void warn_of_no_effect(struct planner *planner, const struct table_option *option)
 {
     for (const struct statement *s = planner->statements; s; s = s->next) {
         for (const struct table_option *other = s->options; other && plan_spend(planner, 1);
@@ -225,8 +230,12 @@ static void warn_of_no_effect(struct planner *planner, const struct table_option
 
 static void take_option(struct connector *c, const struct table_option *option)
 {
+    struct bytes name = topic_option_name(c, option);
+    if (topic_take_option(c, option, name)) {
+        return;
+    }
     for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++) {
-        if (!is_among(option->name, options[i].names)) {
+        if (!is_among(name, options[i].names)) {
             continue;
         }
         if (!options[i].take(c, option)) {
@@ -236,13 +245,13 @@ static void take_option(struct connector *c, const struct table_option *option)
         }
         return;
     }
-    if (is_among(option->name, " json.ignore-parse-errors csv.ignore-parse-errors ")) {
+    if (is_among(name, " json.ignore-parse-errors csv.ignore-parse-errors ")) {
         if (is_among(option->value, " true ")) {
             plan_note_difference(c->planner, option->place, DIFFERENCE_BAD_FIELD);
         } else {
             warn_of_no_effect(c->planner, option);
         }
-    } else if (has_no_effect(option->name)) {
+    } else if (has_no_effect(name)) {
         warn_of_no_effect(c->planner, option);
     } else {
         plan_error(
@@ -294,7 +303,7 @@ void check_format(struct planner *planner, const struct statement *s,
 {
     const struct record_format *format = &s->format;
     for (const struct definition *d = s->columns; d; d = d->next) {
-        if (d->is_metadata && !d->computed && !format->is_debezium) {
+        if (d->is_metadata && !d->computed && d->part == PART_VALUE && !format->is_debezium) {
             plan_error(planner, d->place, "write 'format' = 'debezium-json'",
                        "only Debezium's events have a source timestamp");
         }
@@ -306,7 +315,8 @@ void check_format(struct planner *planner, const struct statement *s,
     } else if (format->is_debezium && !s->has_primary_key) {
         plan_error(planner, s->name_place,
                    "declare the source table's PRIMARY KEY (k) NOT ENFORCED",
-                   "'debezium-json' needs a key, by which rows are updated and deleted");
+                   "'%s' needs a key, by which rows are updated and deleted",
+                   format->has_schema ? "debezium-avro-confluent" : "debezium-json");
     } else if (format->kind == RECORD_RAW &&
                (count != 1 || !type_has_bytes(columns[0].type) || type_is_json(columns[0].type))) {
         plan_error(planner, s->name_place, "compute any other columns from it",
@@ -330,7 +340,7 @@ static void drop_computed_columns(struct statement *table)
 
 static bool is_key_column(const struct definition *column)
 {
-    return column->is_metadata && column->computed &&
+    return column->is_metadata && column->computed && column->part != PART_TOPIC &&
            bytes_equal(column->computed->arguments.list[0]->name, bytes_of_string("PARTITION_KEY"));
 }
 
@@ -365,6 +375,7 @@ static void read_json_key(const struct connector *c)
 static void make_sink(const struct connector *c)
 {
     struct statement *table = c->table;
+    topic_declare_output(c);
     if (c->json_key) {
         plan_warn(c->planner->plan, c->json_key->place, "remove KEY_FORMAT",
                   "the partition keys of an output are plain text, not JSON");
@@ -406,7 +417,8 @@ static void make_sink(const struct connector *c)
     }
 }
 
-/* Records of JSON can delete a row. In any format, so can a column of that name. */
+/* Records of JSON and the tombstones of a topic can delete a row. In any format, so can a column of that
+ * name. */
 static void allow_deletions(const struct connector *c, bool is_read)
 {
     struct statement *table = c->table;
@@ -427,9 +439,12 @@ static void allow_deletions(const struct connector *c, bool is_read)
     while (*end) { /* the record's field is read beside a computed column of its name */
         end = &(*end)->next;
     }
-    if (is_json && table->columns && (*end = plan_take(c->planner, sizeof(**end))) != NULL) {
-        **end = (struct definition){
-            .place = table->name_place, .name = name, .type = type_of(TYPE_BOOLEAN)};
+    if ((is_json || table->format.has_parts) && table->columns &&
+        (*end = plan_take(c->planner, sizeof(**end))) != NULL) {
+        **end = (struct definition){.place = table->name_place,
+                                    .name = name,
+                                    .part = is_json ? PART_VALUE : PART_TOMBSTONE,
+                                    .type = type_of(TYPE_BOOLEAN)};
         table->format.has_tombstones = true;
     }
 }
@@ -450,7 +465,8 @@ static void describe_tombstone_keys(const struct connector *c)
             return; /* the text is invalid, or it reads the key by itself */
         }
         names[i] = d->spelling.size > 0 && d->is_unquoted ? d->spelling : d->name;
-        way = d->computed || d->is_metadata ? TOMBSTONE_KEYS_PLAIN : way;
+        way = d->computed || (d->is_metadata && d->part != PART_KEY_FIELD) ? TOMBSTONE_KEYS_PLAIN
+                                                                           : way;
     }
     if (names) {
         table->format.tombstone_keys = way;
@@ -488,7 +504,8 @@ static void make_source(const struct connector *c, bool has_queries)
         c->planner->plan->keyed_input = is_read ? table->name_place : c->planner->plan->keyed_input;
     }
     if (table->has_primary_key && (table->format.kind != RECORD_JSON || c->is_internal) &&
-        table->names.count == 1 && c->planner->script->is_ksqldb) {
+        table->names.count == 1 && c->planner->script->is_ksqldb &&
+        table->format.key_format == KEY_FORMAT_UNSTATED) {
         take_key_from_record(c);
     }
     if (is_read && table->deletions == DELETIONS_WRITTEN && !table->format.has_tombstones &&
@@ -521,11 +538,17 @@ void resolve_connectors(struct planner *planner, struct statement *statements)
     for (const struct statement *s = statements; s; s = s->next) {
         has_queries |= s->select != NULL;
     }
+    if (planner->script->setting.line > 0) {
+        topic_require(planner, planner->script->setting);
+    }
     for (struct statement *s = statements; s; s = s->next) {
+        struct connector c = {.planner = planner, .table = s};
+        if (s->kind == STATEMENT_INPUT) {
+            topic_declare_input(&c, true);
+        }
         if (s->kind != STATEMENT_CONNECTOR && s->kind != STATEMENT_VIEW) {
             continue;
         }
-        struct connector c = {.planner = planner, .table = s};
         planner->is_standard = s->dialect == DIALECT_STANDARD;
         s->target = s->name;
         s->format.has_options = true;
@@ -542,6 +565,7 @@ void resolve_connectors(struct planner *planner, struct statement *statements)
         if (is_written) {
             make_sink(&c);
         } else {
+            topic_declare_input(&c, is_selected_from(planner, s->name) || !has_queries);
             read_json_key(&c);
             make_source(&c, has_queries);
         }

@@ -60,7 +60,9 @@ static struct row_lineage source_rows(struct traced *t, uint64_t hash,
         bool is_unread = false, is_absent = false;
         if (rows.count >= COLUMN_FIRST) {
             const struct record_column *c = &columns[rows.count - COLUMN_FIRST];
-            if (!format || format->kind != RECORD_CSV) {
+            if (c->part != PART_VALUE) {
+                own = lineage_mix_text(c->part, c->part_name);
+            } else if (!format || format->kind != RECORD_CSV) {
                 own = lineage_mix_text(0, format && c->path.size > 0 ? c->path : c->name);
             } else if (format->has_header) { /* by name, but by position if the header lacks it */
                 own = lineage_mix_text(own, c->name);

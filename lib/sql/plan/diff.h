@@ -12,11 +12,12 @@ struct op_diff {
     struct op *other; /* of the other plan, with the same state; NULL: none */
     /* The input that rebuilds the state; TIME_NEVER: all there ever was. */
     int64_t reach_ms;
-    bool may_be_older;     /* as sessions and windows in event time: only its task knows */
-    bool is_carried;       /* `other` has other filters or aggregates: see plan_diff_carry() */
-    bool drops_aggregates; /* only of the old plan: `other` lacks some of its own */
-    uint32_t inputs;       /* bits, by their index in the plan */
-    uint32_t sources;      /* the same, with those that reach it only as rows of kept state */
+    bool may_be_older; /* as sessions and windows in event time: only its task knows */
+    bool is_carried;   /* `other` has other filters or aggregates: see plan_diff_carry() */
+    bool
+        changes_aggregates; /* only of the old plan: `other` has new ones in place of some of its own */
+    uint32_t inputs;        /* bits, by their index in the plan */
+    uint32_t sources;       /* the same, with those that reach it only as rows of kept state */
     /* The inputs of the tables that its rows were joined with. A rebuild needs all their records: a table keeps
      * only its present rows, and the one that was replaced a minute ago may have been put a year ago. */
     uint32_t joined_inputs;

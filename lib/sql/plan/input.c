@@ -14,6 +14,22 @@ static bool extend_input(struct planner *planner, struct relation *rows, const s
     return is_good;
 }
 
+/* The stream has the columns that are not read from the value last. They take their declared places. */
+static void place_parts(const struct definition *columns, const struct plan_stream *stream,
+                        struct relation *rows)
+{
+    size_t next = columns_in_value(stream->columns, stream->count), place = 0;
+    for (const struct definition *d = columns; d; d = d->next) {
+        if (!d->computed && d->part != PART_VALUE) {
+            struct visible column = rows->columns[next];
+            memmove(&rows->columns[place + 1], &rows->columns[place],
+                    (next++ - place) * sizeof(column));
+            rows->columns[place] = column;
+        }
+        place += !d->computed;
+    }
+}
+
 /* Computed columns take their declared places among the others, before the hidden ones. */
 static bool add_computed(struct planner *planner, const struct definition *columns,
                          struct relation *rows)
@@ -107,9 +123,12 @@ void input_declare(struct planner *planner, const struct statement *input)
 {
     const struct plan *plan = planner->plan;
     struct input_rows *own = &planner->inputs[plan->input_count - 1];
-    if (relation_of_stream(planner, &plan->streams[plan->inputs[plan->input_count - 1].stream],
-                           &own->rows) &&
-        add_computed(planner, input->columns, &own->rows) && input->event_time.time) {
+    const struct plan_stream *stream = &plan->streams[plan->inputs[plan->input_count - 1].stream];
+    if (!relation_of_stream(planner, stream, &own->rows)) {
+        return;
+    }
+    place_parts(input->columns, stream, &own->rows);
+    if (add_computed(planner, input->columns, &own->rows) && input->event_time.time) {
         (input->event_time.is_option ? compute_time_column : find_time_column)(planner, own,
                                                                                &input->event_time);
         keep_arrival_time(planner, input, &own->rows);
@@ -131,7 +150,8 @@ static bool read_sorted(struct planner *planner, struct input_rows *input, struc
         !plan_add(planner, input->sorted = stream_op_new(&plan->arena, SIZE_MAX), true)) {
         return false;
     }
-    if (input->event_time.is_option && !planner->script->has_grace) {
+    if (input->event_time.is_option && !input->event_time.is_implicit &&
+        !planner->script->has_grace) {
         plan_warn(
             plan, input->event_time.time->place,
             "allow for it: WINDOW TUMBLING (SIZE 1 HOUR, GRACE PERIOD 1 MINUTE), or WITHIN 1 HOUR GRACE PERIOD 1 MINUTE",

@@ -133,7 +133,8 @@ enum correction {
     CORRECTION_USING = 1,
     CORRECTION_NAME_CASES = 2,
     CORRECTION_DAYS = 4,
-    CORRECTIONS_ALL = 7
+    CORRECTION_CREATE_TIME = 8, /* this one, of release 1.2 */
+    CORRECTIONS_ALL = 15
 };
 
 /* One attempt to plan a text. The planner sets all but the first two fields. */
@@ -475,6 +476,10 @@ const struct statement *statement_find(const struct planner *planner, enum state
 size_t *places_of(struct planner *planner, const struct plan_stream *stream,
                   const struct nodes *names);
 
+/* Whether the columns of its value are to be found in its records or in their schemas. */
+bool input_lacks_columns(const struct planner *planner, const struct statement *input);
+/* Adds them, and sets its format. Anything but OK and NOT_FOUND is an error of the plan. */
+enum status input_infer_columns(struct planner *planner, struct statement *input);
 /* Prepares the computed columns and the event time of the input that was added last. */
 void input_declare(struct planner *planner, const struct statement *input);
 bool relation_of_input(struct planner *planner, const struct plan_stream *stream,

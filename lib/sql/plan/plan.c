@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "lib/sql/operator/zones.h"
+#include "lib/sql/plan/connector.h"
 #include "lib/sql/plan/differences.h"
 #include "lib/sql/scratch/scratch.h"
 
@@ -14,7 +15,7 @@ static struct record_column *columns_of(struct planner *planner, const struct st
                                         size_t *out_count)
 {
     const struct definition *definitions = s->columns;
-    const struct node *only_of_inputs = s->event_time.time;
+    const struct place *only_of_inputs = s->event_time.time ? &s->event_time.time->place : NULL;
     bool is_lenient = planner->given && planner->given->is_lenient;
     enum column_reading reading = planner->plan->rules == SQL_RULES_1 || is_lenient ? READING_STRICT
                                   : s->dialect == DIALECT_STANDARD ? READING_STANDARD
@@ -22,11 +23,13 @@ static struct record_column *columns_of(struct planner *planner, const struct st
     size_t count = 0;
     for (const struct definition *d = definitions; d; d = d->next) {
         count += !d->computed;
-        only_of_inputs = d->computed ? d->computed : only_of_inputs;
+        only_of_inputs = d->computed             ? &d->computed->place
+                         : d->part != PART_VALUE ? &d->place
+                                                 : only_of_inputs;
     }
     if (only_of_inputs && s->kind != STATEMENT_INPUT) {
         plan_error(
-            planner, only_of_inputs->place,
+            planner, *only_of_inputs,
             "remove it; a view passes event time on, and PRIMARY KEY (k) sets the partition key of an output",
             "only a table that reads a stream has event time, or computed, KEY and METADATA columns");
     }
@@ -53,6 +56,10 @@ static struct record_column *columns_of(struct planner *planner, const struct st
             .is_debezium_time = s->format.is_debezium &&
                                 (d->type.kind == TYPE_TIMESTAMP || type_is_nested(d->type)),
             .path = d->mapping,
+            .part = d->part,
+            .part_name = d->part_name,
+            .is_in_key = d->is_in_key,
+            .is_hidden = d->is_hidden,
             .any_case = d->is_unquoted};
         for (size_t k = 0; k < i; k++) {
             if (bytes_equal(columns[k].name, columns[i].name)) {
@@ -66,10 +73,22 @@ static struct record_column *columns_of(struct planner *planner, const struct st
     return columns;
 }
 
+/* A reader wants the columns of the value first. input_declare() shows them in their declared order. */
+static void move_value_columns_first(struct record_column *columns, size_t count)
+{
+    for (size_t i = 0, next = 0; i < count; i++) {
+        struct record_column column = columns[i];
+        if (column.part == PART_VALUE) {
+            memmove(&columns[next + 1], &columns[next], (i - next) * sizeof(column));
+            columns[next++] = column;
+        }
+    }
+}
+
 static const struct definition *fields_of(const struct planner *planner,
                                           const struct record_column *column)
 {
-    return type_is_json(column->type) && column->path.size == 0
+    return type_is_json(column->type) && column->path.size == 0 && !column->is_in_key
                ? planner->script->shapes[column->type.precision].fields
                : NULL;
 }
@@ -78,7 +97,9 @@ static const struct definition *fields_of(const struct planner *planner,
  * record finds them all. Elsewhere each use of a field scans the row's text. */
 static void add_fields(struct planner *planner, struct plan_stream *stream, bool is_debezium)
 {
-    size_t declared = stream->count, count = declared;
+    size_t declared = columns_in_value(stream->columns, stream->count), count = stream->count;
+    const struct record_column *others = stream->columns + declared;
+    size_t other_count = count - declared;
     for (size_t i = 0; i < declared; i++) {
         for (const struct definition *d = fields_of(planner, &stream->columns[i]); d; d = d->next) {
             count++;
@@ -90,6 +111,7 @@ static void add_fields(struct planner *planner, struct plan_stream *stream, bool
         return;
     }
     stream->columns = memcpy(columns, stream->columns, declared * sizeof(*columns));
+    stream->count = declared;
     for (const struct record_column *row = columns; row < columns + declared; row++) {
         for (const struct definition *d = fields_of(planner, row); d; d = d->next) {
             columns[stream->count++] = (struct record_column){
@@ -106,6 +128,8 @@ static void add_fields(struct planner *planner, struct plan_stream *stream, bool
                 .row = row};
         }
     }
+    memcpy(columns + stream->count, others, other_count * sizeof(*columns));
+    stream->count = count;
 }
 
 static struct type *types_of(struct planner *planner, const struct record_column *columns,
@@ -141,6 +165,9 @@ static struct plan_stream *add_stream(struct planner *planner, const struct stat
     *stream = (struct plan_stream){
         .name = name, .kind = kind, .place = place, .is_standard = s->dialect == DIALECT_STANDARD};
     stream->columns = columns_of(planner, s, &stream->count);
+    if (stream->columns) {
+        move_value_columns_first(stream->columns, stream->count);
+    }
     if (stream->columns && kind == STREAM_INPUT && stream->is_standard &&
         s->format.kind == RECORD_JSON && !statement_find(planner, STATEMENT_OUTPUT, name)) {
         add_fields(planner, stream, s->format.is_debezium);
@@ -172,7 +199,7 @@ static void leave_unread(struct plan_stream *stream)
 static struct record_reader *new_reader(struct planner *planner, const struct statement *s,
                                         const struct record_column *columns, size_t count)
 {
-    check_format(planner, s, columns, count);
+    check_format(planner, s, columns, columns_in_value(columns, count));
     struct record_reader *reader = record_reader_new(&planner->plan->arena, &s->format, columns,
                                                      count, s->name_place, planner->errors);
     if (reader && planner->given && planner->given->is_lenient) {
@@ -185,23 +212,6 @@ static struct record_reader *new_reader(struct planner *planner, const struct st
     return reader;
 }
 
-/* Anything but OK and NOT_FOUND is an error of the plan. */
-static enum status infer_columns(struct planner *planner, struct statement *input)
-{
-    const struct plan_given *given = planner->given;
-    struct error why = {0};
-    enum status status = given && given->describe
-                             ? given->describe(given->context, input, &planner->plan->arena, &why)
-                             : STATUS_NOT_FOUND;
-    if (status != STATUS_OK && status != STATUS_NOT_FOUND) {
-        planner->attempt->is_aborted = true;
-        plan_error(planner, input->name_place, "declare its columns, or try again",
-                   "cannot infer the columns of \"%.*s\": %s", NAME_ARGUMENTS(input->target),
-                   why.text);
-    }
-    return status;
-}
-
 /* `is_found`: its columns come from records. */
 static void add_input(struct planner *planner, const struct statement *given, bool is_found)
 {
@@ -211,14 +221,14 @@ static void add_input(struct planner *planner, const struct statement *given, bo
         plan_error(planner, s->place, NULL, "at most %d inputs", PLAN_INPUTS_MAX);
         return;
     }
-    if (!s->columns) {
-        enum status status = infer_columns(planner, s);
+    if (!is_found && input_lacks_columns(planner, s)) {
+        enum status status = input_infer_columns(planner, s);
         if (status != STATUS_OK && status != STATUS_NOT_FOUND) {
             return;
         }
         is_found = true;
     }
-    if (!s->columns) {
+    if (!s->columns || s->columns->is_hidden) {
         plan_error(planner, s->name_place, "weir sql discover STREAM prints them",
                    "input \"%.*s\" has no columns", NAME_ARGUMENTS(s->name));
         return;
@@ -260,7 +270,7 @@ enum status plan_discover(struct planner *planner, struct bytes name, struct pla
                               .target_place = place,
                               .name = name,
                               .target = name};
-    enum status status = infer_columns(planner, &input);
+    enum status status = input_infer_columns(planner, &input);
     if (status != STATUS_OK) {
         return status;
     }
@@ -342,6 +352,35 @@ static bool contains_bytes(const struct planner *planner, struct type type)
     return contains;
 }
 
+/* The value and the key each get a copy of the columns, in which those of the other are left out. */
+static void add_writers(struct planner *planner, const struct statement *s,
+                        const struct plan_stream *stream, struct plan_output *output)
+{
+    struct arena *arena = &planner->plan->arena;
+    struct record_format format = s->format;
+    size_t size = (stream->count + 1) * sizeof(struct record_column);
+    struct record_column *value = plan_take(planner, size), *key = plan_take(planner, size);
+    if (!value || !key || !output->key) {
+        return;
+    }
+    for (size_t i = 0; i < stream->count; i++) {
+        value[i] = stream->columns[i];
+        key[i].part = PART_KEY_FIELD;
+    }
+    for (size_t i = 0; i < output->key_count; i++) {
+        size_t at = output->key[i];
+        key[at] = stream->columns[at];
+        key[at].name = key_field_name(&format, key[at].name);
+        value[at].part = format.omits_key ? PART_KEY_FIELD : value[at].part;
+    }
+    format.has_raw_bytes = planner->plan->rules == SQL_RULES_1 || s->dialect != DIALECT_STANDARD;
+    output->writer = record_writer_new(arena, &format, value, stream->count);
+    if (format.key_format == KEY_FORMAT_JSON) {
+        format.kind = RECORD_JSON;
+        output->key_writer = record_writer_new(arena, &format, key, stream->count);
+    }
+}
+
 static void add_output(struct planner *planner, const struct statement *s)
 {
     struct plan *plan = planner->plan;
@@ -374,17 +413,15 @@ static void add_output(struct planner *planner, const struct statement *s)
                    "a table with deletions has only its own output");
     }
     bool has_query_key = stream->deletion && s->names.count == 0;
-    struct record_format format = s->format;
-    format.has_raw_bytes = plan->rules == SQL_RULES_1 || s->dialect != DIALECT_STANDARD;
     plan->outputs[plan->output_count] = (struct plan_output){
         .next = stream->outputs,
-        .writer = record_writer_new(&plan->arena, &format, stream->columns, stream->count),
         .stream = (size_t)(stream - plan->streams),
         .target = s->target,
         .target_place = s->target_place,
         .format = s->format,
         .key = has_query_key ? stream->key : places_of(planner, stream, &s->names),
         .key_count = has_query_key ? stream->key_count : s->names.count};
+    add_writers(planner, s, stream, &plan->outputs[plan->output_count]);
     stream->outputs = &plan->outputs[plan->output_count++];
 }
 
@@ -527,7 +564,8 @@ struct plan *plan_try(struct plan_attempt *attempt, struct bytes code,
     if (!planner.failed && errors->count == 0) {
         build(&planner);
     }
-    if (plan->rules == SQL_RULES_3 && plan->keyed_input.line == 0 && plan->corrected.line == 0) {
+    if (plan->rules == SQL_RULES_3 && plan->keyed_input.line == 0 && plan->corrected.line == 0 &&
+        !plan->uses_topics) {
         plan->rules = plan->flow.rules = SQL_RULES_USUAL; /* they have changed nothing */
     }
     if (!plan_spend(&planner, 0)) {

@@ -64,6 +64,7 @@ struct plan_input {
 struct plan_output {
     const struct plan_output *next; /* of the same stream */
     struct record_writer *writer;
+    struct record_writer *key_writer; /* of KEY_FORMAT_JSON; else NULL */
     size_t stream;
     struct bytes target;
     struct place target_place;
@@ -93,6 +94,10 @@ struct plan {
     struct place keyed_input;        /* one with a PRIMARY KEY; line 0: there is none */
     struct place corrected;          /* likewise, a term whose result SQL_RULES_3 have changed */
     struct place clock;              /* likewise, a CURRENT_TIMESTAMP that SQL_RULES_5 change */
+    struct place topic_input;        /* likewise, an input that is declared as a Kafka topic */
+    bool uses_topics;                /* plan_given.is_of_1_2 would change it, or make it invalid */
+    bool exceeds_1_2;                /* the latter */
+    struct registry_choice registry; /* of all inputs */
     bool keeps_text_keys;            /* see plan_keep_text_keys() */
     bool lacks_correction;           /* newer rules would correct its result, or reject it */
     bool has_star;                   /* a SELECT list has * */
@@ -125,7 +130,8 @@ struct plan {
 struct plan_given {
     /* Fills columns and format of an input whose text has none, or that a SELECT names without there
      * being one: then `target` is that name, to be corrected. NOT_FOUND: there is no such stream;
-     * any other failure sets *error. May be NULL. */
+     * any other failure sets *error. Columns that a schema states go to input.column_text instead. May be
+     * NULL. */
     enum status (*describe)(void *context, struct statement *input, struct arena *arena,
                             struct error *error);
     /* Whether the plan may keep so many bytes; if not, it sets *error. May be NULL. */
@@ -137,6 +143,9 @@ struct plan_given {
     bool is_lenient;
     /* The text was accepted before, maybe by a release that counted no steps: it may take more. */
     bool is_stored;
+    /* Topics are read as release 1.2 read them: by time of arrival and partition key, and without
+     * headers, offsets or schemas. That is always so before SQL_RULES_3. */
+    bool is_of_1_2;
     enum sql_rules rules; /* 0: the usual ones, or newer ones that correct its result */
 };
 
@@ -150,6 +159,8 @@ bool plan_lacks_key(const struct plan *plan, char *out, size_t size);
 
 /* Whether it reads the keys of tombstones with lib/record/key.h. A new plan does if it has such an input. */
 bool plan_reads_keys(const struct plan *plan);
+/* Whether the records of this input must come with their record_parts. */
+bool plan_input_needs_parts(const struct plan *plan, size_t input);
 /* Before it runs: whether it takes those keys as mere text instead, as release 1.2 did. */
 void plan_keep_text_keys(struct plan *plan, bool keeps);
 /* While it runs: whether it has therefore not understood the key of some tombstone. */

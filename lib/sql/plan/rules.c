@@ -14,6 +14,11 @@ bool correction_applies(struct planner *planner, enum correction which, struct p
         plan_warn(
             planner->plan, place, "TIMESTAMPDIFF(DAY, earlier, later) gives the number of days",
             "the difference of two dates counts seconds, because the SQL uses one as an INTERVAL or has a number such as 86400");
+    } else if (which == CORRECTION_CREATE_TIME) {
+        plan_warn(
+            planner->plan, place,
+            "declare t TIMESTAMP(3) METADATA FROM 'create-time', and a WATERMARK FOR t",
+            "this topic's time is the time of arrival, because the SQL is invalid with the create time");
     } else {
         plan_warn(planner->plan, place, "write a format in the same case in SELECT and GROUP BY",
                   "names are printed as Mar, Sun and PM, because two formats differ only in case");

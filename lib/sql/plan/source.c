@@ -15,11 +15,12 @@ static bool from_columns(struct planner *planner, const struct record_column *co
     enum { HIDDEN = 5 };
     out->columns = plan_take(planner, (count + HIDDEN) * sizeof(struct visible));
     for (size_t i = 0; out->columns && i < count; i++) {
-        out->columns[out->count++] = (struct visible){.name = columns[i].name,
-                                                      .spelling = columns[i].spelling,
-                                                      .is_hidden = columns[i].row != NULL,
-                                                      .type = columns[i].type,
-                                                      .index = COLUMN_FIRST + i};
+        out->columns[out->count++] =
+            (struct visible){.name = columns[i].name,
+                             .spelling = columns[i].spelling,
+                             .is_hidden = columns[i].row != NULL || columns[i].is_hidden,
+                             .type = columns[i].type,
+                             .index = COLUMN_FIRST + i};
     }
     return out->columns != NULL;
 }

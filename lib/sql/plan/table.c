@@ -180,7 +180,7 @@ bool plan_check_table(struct plan *plan, size_t number, struct bytes file,
     struct record_reader *reader = new_reader(table, &arena);
     bool is_good = false;
     if (reader && !arena.failed) {
-        struct record_sink sink = {trial.batch, 0, &arena, on_row, on_error, &trial, {0}};
+        struct record_sink sink = {trial.batch, 0, &arena, on_row, on_error, &trial, {0}, NULL};
         record_reader_read_table(reader);
         record_read(reader, text, &sink);
         is_good = !arena.failed && judge(plan, &trial, text, errors);

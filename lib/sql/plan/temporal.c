@@ -86,7 +86,7 @@ static const struct node *implied_time(const struct table_join *join)
                   "say so: JOIN t FOR SYSTEM_TIME AS OF PROCTIME() AS alias",
                   "each row is joined once, with the table's current row: later changes of the "
                   "table do not update the result");
-    } else if (time && table && table->event_time.time) {
+    } else if (time && table && table->event_time.time && !table->event_time.is_implicit) {
         return made_column(join->planner, source->place, join->stream,
                            (size_t)(time - join->stream->columns));
     }

@@ -7,6 +7,7 @@
 #include "lib/record/file/objects.h"
 #include "lib/record/infer.h"
 #include "lib/sql/record/internal.h"
+#include "lib/sql/record/stated.h"
 
 enum { COLUMNS_MAX = 800, NESTED_MAX = 8, LINES_MAX = 200, FURTHER_BYTES_MAX = 32 << 20 };
 
@@ -23,6 +24,7 @@ struct sample {
     bool is_declaration;    /* the columns are proposed to a person, and need not be those of 1.0 */
     struct sample *further; /* only for the types of columns that have no value here; or NULL */
     size_t bytes;           /* of its records, unpacked */
+    struct stated_sample stated;
     /* What sample_columns() has made of them: */
     struct record_column columns[COLUMNS_MAX];
     const struct inferred *values[COLUMNS_MAX];
@@ -130,6 +132,17 @@ void sample_add(struct sample *sample, struct bytes record)
     }
     if (sample->delimiter.size > 0) {
         see_csv(sample, record);
+    }
+}
+
+void sample_add_decoded(struct sample *sample, const struct decoded_record *record)
+{
+    struct json_reader json = scan_of(record->value, sample->arena);
+    stated_add(&sample->stated, record, sample->arena);
+    if ((!record->value_schema || record->value_schema->columns.size == 0) &&
+        json_peek(&json) == '{') {
+        sample->stated.lacks_types = true;
+        see_json(sample, &json);
     }
 }
 
@@ -385,6 +398,19 @@ struct bytes sample_declared_type(struct sample *sample, size_t column)
     struct bytes copy = arena_copy(sample->arena, buf_bytes(&text));
     buf_release(&text);
     return copy;
+}
+
+/* The columns of JSON without a schema get the types of their values. */
+const struct stated_sample *sample_stated(struct sample *sample)
+{
+    struct stated_sample *stated = &sample->stated;
+    for (const struct inferred *field = infer_root(sample->json)->fields;
+         stated->lacks_types && field; field = field->next) {
+        AUTO(buf_release) struct buf type = {0};
+        print_type(&type, field);
+        stated_add_inferred(stated, field->name, buf_bytes(&type), sample->arena);
+    }
+    return stated->records > 0 ? stated : NULL;
 }
 
 void sample_print(struct sample *sample, struct bytes input, struct bytes stream, struct buf *out)

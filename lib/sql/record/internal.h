@@ -36,7 +36,8 @@ static inline bool member_repeats(const struct member *member, uint64_t object)
 struct record_reader {
     struct record_format format;
     const struct record_column *columns;
-    size_t count;
+    size_t count, total; /* the columns of the value; all columns */
+    size_t key_fields;   /* columns that are read from the key's fields */
     struct member root;
     size_t *twins;    /* of each column the one before that is mapped to the same; else SIZE_MAX */
     size_t *unfolded; /* columns within the list: NULL when it is empty */
@@ -53,6 +54,31 @@ struct record_reader {
     size_t *places;     /* the field of each column */
     size_t field_count; /* that a line has at most */
 };
+
+/* A record of a format with has_parts, and the value of any record. */
+void record_with_parts(struct record_reader *reader, struct bytes record,
+                       const struct record_sink *sink);
+void record_value(struct record_reader *reader, struct bytes record,
+                  const struct record_sink *sink);
+
+/* The JSON of a key or value that has a registry's header, in the sink's arena. False: `why` has a clause
+ * that can follow "because". */
+bool framed_as_json(struct bytes data, const struct schema_finder *schemas,
+                    const struct record_sink *sink, struct bytes *out, struct error *why);
+bool framed_key_as_json(const struct record_reader *reader, const struct record_sink *sink,
+                        struct bytes *out, struct error *why);
+
+static inline bool is_tombstone_text(struct bytes record)
+{
+    return record.size == 0 || bytes_equal(record, bytes_of_string("null"));
+}
+
+/* Reads one column of the sink's row from the record's key, which is not null. `json` is zeroed for each
+ * record, and keeps the key once it is decoded. False: an error was described. */
+bool key_read_column(struct record_reader *reader, size_t column, const struct record_sink *sink,
+                     struct bytes *json, struct record_error *error);
+/* Whether key_read_column() defines which row a tombstone deletes. */
+bool key_has_stated_format(const struct record_reader *reader);
 
 /* A record that may be gzip or a Debezium event, and one that is neither. */
 void wrapped_record(struct record_reader *reader, struct bytes record,
@@ -100,7 +126,9 @@ bool coercion(const struct record_column *column, struct bytes value, struct rec
 /* The same, with other advice behind the message. */
 void coercion_with(const struct record_column *column, struct bytes value, const char *advice,
                    struct record_error *error);
-/* Whether all that must not be NULL is not. */
+/* Whether all columns of the value that must not be NULL are not; and the same for one column. */
+bool null_is_allowed(const struct record_reader *reader, size_t column,
+                     const struct record_sink *sink, struct record_error *error);
 bool nulls_are_allowed(const struct record_reader *reader, const struct record_sink *sink,
                        struct record_error *error);
 

@@ -40,8 +40,8 @@ bool describe_framed_record(struct bytes record, struct record_error *error)
         return false;
     }
     error->name = "MALFORMED_RECORD";
-    (void)snprintf(error->text, sizeof(error->text), "the record is %s, which SQL cannot decode",
-                   framing);
+    (void)snprintf(error->text, sizeof(error->text),
+                   "the record is %s: declare its table WITH ('format' = 'registry')", framing);
     return true;
 }
 
@@ -125,7 +125,7 @@ void nested_coercion(const struct record_column *column, const struct nested_mis
 static bool is_deletion(const struct record_reader *reader, const struct record_sink *sink)
 {
     size_t row = sink->batch->count;
-    for (size_t i = 0; reader->format.has_tombstones && i < reader->count; i++) {
+    for (size_t i = 0; reader->format.has_tombstones && i < reader->total; i++) {
         const struct column *column = &sink->batch->columns[sink->first + i];
         if (is_same_in_any_case(reader->columns[i].name, bytes_of_string(DELETED_FIELD))) {
             return !column->nulls[row] && (type_is_text(reader->columns[i].type)
@@ -136,17 +136,26 @@ static bool is_deletion(const struct record_reader *reader, const struct record_
     return false;
 }
 
+bool null_is_allowed(const struct record_reader *reader, size_t column,
+                     const struct record_sink *sink, struct record_error *error)
+{
+    if (!reader->columns[column].not_null ||
+        !sink->batch->columns[sink->first + column].nulls[sink->batch->count] ||
+        is_deletion(reader, sink)) {
+        return true;
+    }
+    error->name = "COERCION";
+    (void)snprintf(error->text, sizeof(error->text),
+                   "column \"%.*s\" is NOT NULL, but has no value",
+                   NAME_ARGUMENTS(reader->columns[column].name));
+    return false;
+}
+
 bool nulls_are_allowed(const struct record_reader *reader, const struct record_sink *sink,
                        struct record_error *error)
 {
     for (size_t i = 0; reader->has_not_null && i < reader->count; i++) {
-        const struct column *column = &sink->batch->columns[sink->first + i];
-        if (reader->columns[i].not_null && column->nulls[sink->batch->count] &&
-            !is_deletion(reader, sink)) {
-            error->name = "COERCION";
-            (void)snprintf(error->text, sizeof(error->text),
-                           "column \"%.*s\" is NOT NULL, but has no value",
-                           NAME_ARGUMENTS(reader->columns[i].name));
+        if (!null_is_allowed(reader, i, sink, error)) {
             return false;
         }
     }
@@ -179,6 +188,11 @@ bool skip_unmatched(const struct record_reader *reader, struct json_reader *json
 void record_read(struct record_reader *reader, struct bytes record, const struct record_sink *sink)
 {
     record = record.data ? record : bytes_of("", 0);
+    (reader->format.has_parts ? record_with_parts : record_value)(reader, record, sink);
+}
+
+void record_value(struct record_reader *reader, struct bytes record, const struct record_sink *sink)
+{
     if (reader->format.is_debezium || (reader->format.has_gzip && gzip_is_packed(record))) {
         wrapped_record(reader, record, sink);
     } else {
@@ -193,8 +207,8 @@ void plain_record(struct record_reader *reader, struct bytes record, const struc
         return;
     }
     record = utf8_unmarked(record);
-    if (reader->format.has_tombstones &&
-        (record.size == 0 || bytes_equal(record, bytes_of_string("null")))) {
+    if (reader->format.has_tombstones && reader->format.kind == RECORD_JSON &&
+        is_tombstone_text(record)) {
         tombstone_record(reader, sink);
     } else if (reader->format.kind == RECORD_CSV) {
         csv_record(reader, record, sink);
@@ -211,7 +225,8 @@ const struct record_column *record_missing_key(const struct record_reader *reade
         bool is_tracked = m->quoted != NULL; /* no other name differs only in case */
         if (m->object != 0) {
             has_rows |= !is_same_in_any_case(m->name, bytes_of_string(DELETED_FIELD));
-        } else if (is_tracked && m->column != SIZE_MAX && reader->columns[m->column].is_key) {
+        } else if (is_tracked && m->column != SIZE_MAX && reader->columns[m->column].is_key &&
+                   !reader->columns[m->column].is_in_key) {
             missing = &reader->columns[m->column];
         }
     }
@@ -348,12 +363,14 @@ struct record_reader *record_reader_new(struct arena *arena, const struct record
     if (!reader) {
         return NULL;
     }
-    *reader = (struct record_reader){.format = *format, .columns = columns, .count = count};
-    reader->field_count = count;
+    *reader = (struct record_reader){.format = *format, .columns = columns, .total = count};
     reader->is_strict = count == 0 || columns[0].reading == READING_STRICT;
     for (size_t i = 0; i < count; i++) {
-        reader->has_not_null |= columns[i].not_null;
+        /* With other parts, a row is checked only once it has them. */
+        reader->has_not_null |= columns[i].not_null && !format->has_parts;
+        reader->key_fields += columns[i].is_in_key || columns[i].part == PART_KEY_FIELD;
     }
+    reader->count = reader->field_count = count = columns_in_value(columns, count);
     reader->places = arena_take(arena, (count + 1) * sizeof(size_t));
     reader->root.column = reader->root.whole = SIZE_MAX;
     reader->unfolded = arena_take(arena, (count + 1) * sizeof(size_t));

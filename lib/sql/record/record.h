@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/json.h"
+#include "lib/serde/serde.h"
 #include "lib/sql/text/text.h"
 
 /* Which spellings a column takes. */
@@ -28,7 +29,21 @@ struct record_column {
     struct bytes spelling;       /* of the name, as it was typed; {NULL, 0}: the same */
     enum column_reading reading; /* the same for all columns of a reader */
     const struct json_shape *shapes;
+    /* As in struct definition. A reader's columns of PART_VALUE come before all others, and a writer
+     * writes only those. */
+    enum record_part part;
+    struct bytes part_name;
+    bool is_in_key, is_hidden;
 };
+
+/* How many of a reader's columns are of PART_VALUE. */
+static inline size_t columns_in_value(const struct record_column *columns, size_t count)
+{
+    while (count > 0 && columns[count - 1].part != PART_VALUE) {
+        count--;
+    }
+    return count;
+}
 
 static inline bool column_is_skipped(const struct record_column *column)
 {
@@ -71,6 +86,28 @@ const char *record_encoding(struct bytes text, size_t *out_offset);
 /* Whether the first line of a CSV text has the names of the reader's columns. */
 bool record_has_header(const struct record_reader *reader, struct bytes text, struct arena *arena);
 
+/* Finds the schemas of a registry. It does not wait: whoever feeds the reader has fetched them before. */
+struct schema_finder {
+    /* NULL: `why` says that no such schema exists, or that it cannot be used. */
+    const struct serde_schema *(*find)(void *context, const struct framing *framing,
+                                       struct error *why);
+    void *context;
+};
+
+/* What a record has beside its value, as in weir/details.h. Rows borrow from the key and the headers. */
+struct record_parts {
+    struct bytes key;     /* {NULL, 0}: it is null */
+    struct bytes headers; /* for headers_next() */
+    int64_t created_ms;
+    int64_t partition, offset; /* negative: unknown */
+    bool is_tombstone;
+    const struct schema_finder *schemas; /* NULL: there is no registry */
+};
+
+/* Whether record_read() of this value will ask for the schema of the record's key, if that has a registry's
+ * header. It asks for that of the value if the format has_schema. */
+bool record_needs_key_schema(const struct record_reader *reader, struct bytes record);
+
 /* What takes rows and errors. */
 struct record_sink {
     struct batch *batch; /* the row to be filled is at batch->count, its columns begin at `first` */
@@ -80,6 +117,7 @@ struct record_sink {
     void (*error)(void *context, const struct record_error *error);
     void *context;
     struct bytes key; /* the record's partition key, by which a tombstone names its row */
+    const struct record_parts *parts; /* needed by a format with has_parts; else it may be NULL */
 };
 
 /* Text of the rows is borrowed from `record`. */
@@ -110,6 +148,14 @@ void record_write_deletion(struct record_writer *writer, const struct batch *bat
 struct sample;
 struct sample *sample_new(struct arena *arena);
 void sample_add(struct sample *sample, struct bytes record);
+/* A record whose value has a registry's header, as JSON. */
+struct decoded_record {
+    struct bytes value;
+    const struct serde_stated *value_schema, *key_schema; /* NULL: it has none */
+};
+void sample_add_decoded(struct sample *sample, const struct decoded_record *record);
+/* What such records state (stated.h). NULL: the sample has none, and the functions below apply. */
+const struct stated_sample *sample_stated(struct sample *sample);
 /* A column without any value becomes text. Further records can show that it has numbers, and change
  * nothing else. The sample is full after 32 MiB of them, or once it is cut short. */
 bool sample_has_empty_column(const struct sample *sample);

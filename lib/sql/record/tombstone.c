@@ -49,45 +49,66 @@ static bool rows_may_have_text_key(const struct record_reader *reader)
 }
 
 /* As record_key_read(), but also refuses the keys that would name no row of this table. */
-static enum status read_tombstone_key(const struct record_format *format, struct bytes text,
-                                      struct key_column *columns, struct arena *arena,
-                                      struct error *why)
+static enum status read_tombstone_key(const struct record_format *format, struct record_key key,
+                                      bool is_partition_key, struct key_column *columns,
+                                      struct arena *arena, struct error *why)
 {
     for (size_t i = 0; i < format->key_count; i++) {
         columns[i].name = format->key_names[i];
     }
-    const struct record_key key = {text, record_key_is_encoded_binary(text)};
     enum status status = record_key_read(key, columns, format->key_count, arena, why);
-    if (status != STATUS_OK || !columns[0].is_json) {
+    if (status != STATUS_OK || (!columns[0].is_json && is_partition_key)) {
         return status;
     }
     if (format->tombstone_keys == TOMBSTONE_KEYS_PLAIN) {
-        return error_set(why, STATUS_VALIDATION,
-                         "its key is JSON, and the PRIMARY KEY is computed");
+        return error_set(why, STATUS_VALIDATION, "its key is %s, and the PRIMARY KEY is computed",
+                         columns[0].is_json ? "JSON" : "too long");
     }
     return format->key_count == 1 && bytes_equal(columns[0].value, bytes_of_string("null"))
                ? error_set(why, STATUS_VALIDATION, "its key's value is null")
                : STATUS_OK;
 }
 
+/* The key's own bytes, decoded if they have a registry's header. VALIDATION: `why`. */
+static enum status find_tombstone_key(const struct record_reader *reader,
+                                      const struct record_sink *sink, struct record_key *out,
+                                      struct error *why)
+{
+    struct error cause;
+    struct bytes key = sink->parts ? sink->parts->key : sink->key;
+    *out =
+        (struct record_key){key, bytes_equal(key, sink->key) && record_key_is_encoded_binary(key)};
+    if (sink->parts && framing_read(key, &(struct framing){0}) &&
+        !framed_key_as_json(reader, sink, &out->text, &cause)) {
+        return error_set(why, STATUS_VALIDATION, "of its key: %s", cause.text);
+    }
+    return STATUS_OK;
+}
+
 void tombstone_record(struct record_reader *reader, const struct record_sink *sink)
 {
     const struct record_format *format = &reader->format;
-    if (format->tombstone_keys == TOMBSTONE_KEYS_TEXT) {
+    if (format->tombstone_keys == TOMBSTONE_KEYS_TEXT || key_has_stated_format(reader)) {
         delete_by_text(reader, sink);
         return;
     }
     AUTO(arena_release) struct arena arena = {0};
     struct key_column *columns = arena_take(&arena, format->key_count * sizeof(*columns));
     struct error why;
-    enum status status =
-        columns ? read_tombstone_key(format, sink->key, columns, &arena, &why) : STATUS_NO_MEMORY;
+    struct record_key key = {0};
+    enum status status = columns ? find_tombstone_key(reader, sink, &key, &why) : STATUS_NO_MEMORY;
+    bool is_partition_key = bytes_equal(key.text, sink->key);
+    status = status == STATUS_OK
+                 ? read_tombstone_key(format, key, is_partition_key, columns, &arena, &why)
+                 : status;
     if (status == STATUS_NO_MEMORY) {
         sink->arena->failed = true;
         return;
     }
-    /* The table itself reports a deletion that lacks some of several columns. */
-    bool is_left_to_plan = status == STATUS_OK ? !columns[0].is_json : format->key_count > 1;
+    /* The plan knows only the partition key, which is a digest of a long key. The table itself reports a
+     * deletion that lacks some of several columns. */
+    bool is_left_to_plan = status == STATUS_OK ? !columns[0].is_json && is_partition_key
+                                               : format->key_count > 1 && is_partition_key;
     if (is_left_to_plan || reader->keeps_text_keys) {
         reader->has_missed_keys |= !is_left_to_plan;
         delete_by_text(reader, sink);

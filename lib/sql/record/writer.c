@@ -8,6 +8,7 @@ struct record_writer {
     size_t count;
     struct bytes *keys; /* of JSON: `{"name":`, `,"name":` */
     bool has_iso_times, has_raw_bytes;
+    size_t first; /* the first column that is written; `count`: none is */
 };
 
 struct record_writer *record_writer_new(struct arena *arena, const struct record_format *format,
@@ -19,13 +20,17 @@ struct record_writer *record_writer_new(struct arena *arena, const struct record
         return NULL;
     }
     *writer =
-        (struct record_writer){format->kind,          format->delimiter,    columns, count, keys,
-                               format->has_iso_times, format->has_raw_bytes};
+        (struct record_writer){format->kind,          format->delimiter,     columns, count, keys,
+                               format->has_iso_times, format->has_raw_bytes, count};
     writer->delimiter = format->delimiter.size > 0 ? format->delimiter : bytes_of(",", 1);
     for (size_t i = 0; i < count; i++) {
         struct json json = {.compact = true};
+        if (columns[i].part != PART_VALUE) {
+            continue;
+        }
+        writer->first = writer->first < i ? writer->first : i;
         json_key(&json, columns[i].name);
-        keys[i] = arena_format(arena, "%s%.*s", i == 0 ? "{" : ",", (int)json.out.size,
+        keys[i] = arena_format(arena, "%s%.*s", i == writer->first ? "{" : ",", (int)json.out.size,
                                (const char *)json.out.data);
         json_release(&json);
     }
@@ -137,6 +142,9 @@ static void put_record(const struct record_writer *writer, const struct batch *b
     for (size_t i = 0; i < writer->count; i++) {
         const struct column *column = &batch->columns[first + i];
         struct type type = writer->columns[i].type;
+        if (writer->columns[i].part != PART_VALUE) {
+            continue;
+        }
         if (writer->kind == RECORD_JSON) {
             put(out, writer->keys[i]);
             if (lacks_mark &&
@@ -154,18 +162,20 @@ static void put_record(const struct record_writer *writer, const struct batch *b
             }
             continue;
         }
-        if (i > 0) {
+        if (i > writer->first) {
             put(out, writer->delimiter);
         }
         if (!column->nulls[row]) {
             put_csv(writer, out, type, column->cells[row]);
         }
     }
+    bool is_empty = writer->first == writer->count;
     if (lacks_mark) {
-        put(out, bytes_of_string(",\"" DELETED_FIELD "\":true"));
+        put(out, bytes_of(is_empty ? "{" : ",", 1));
+        put(out, bytes_of_string("\"" DELETED_FIELD "\":true"));
     }
     if (writer->kind == RECORD_JSON) {
-        put(out, writer->count > 0 ? bytes_of("}", 1) : bytes_of("{}", 2));
+        put(out, !is_empty || lacks_mark ? bytes_of("}", 1) : bytes_of("{}", 2));
     }
 }
 

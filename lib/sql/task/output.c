@@ -45,6 +45,24 @@ static void key_of_row(const struct plan_stream *stream, const struct plan_outpu
     }
 }
 
+/* Appends the key of an output with a key format, however long it is. */
+static size_t write_stated_key(const struct plan_stream *stream, const struct plan_output *output,
+                               const struct batch *rows, size_t row, struct json *out)
+{
+    size_t from = out->out.size;
+    if (output->key_writer) {
+        record_write(output->key_writer, rows, row, COLUMN_FIRST, out);
+        return out->out.size - from;
+    }
+    const struct column *column = &rows->columns[COLUMN_FIRST + output->key[0]];
+    char room[CELL_TEXT_BYTES];
+    struct bytes text = column->nulls[row] ? bytes_of_string(NULL_PARTITION_KEY)
+                                           : cell_text(stream->columns[output->key[0]].type,
+                                                       column->cells[row], room);
+    out->failed |= buf_append(&out->out, text.data, text.size) != STATUS_OK;
+    return out->out.size - from;
+}
+
 size_t output_write(const struct plan *plan, const struct plan_output *output,
                     const struct batch *rows, size_t row, struct json *out)
 {
@@ -54,6 +72,9 @@ size_t output_write(const struct plan *plan, const struct plan_output *output,
     bool is_deletion = row_is_deletion(stream, rows, row);
     (is_deletion ? record_write_deletion : record_write)(output->writer, rows, row, COLUMN_FIRST,
                                                          out);
+    if (output->format.key_format != KEY_FORMAT_UNSTATED) {
+        return write_stated_key(stream, output, rows, row, out);
+    }
     if (stream->deletion && stream->key_count == 1 &&
         rows->columns[COLUMN_FIRST + stream->key[0]].nulls[row]) {
         key_append(&key, bytes_of_string(NULL_PARTITION_KEY));
@@ -84,19 +105,37 @@ static size_t size_bound(const struct plan_stream *stream, const struct plan_out
     return size * ESCAPE_BYTES_MAX;
 }
 
+/* A key with a format is neither cut nor replaced, since its readers would get another value. */
+static bool key_fits(const struct plan_stream *stream, const struct plan_output *output,
+                     const struct batch *rows, size_t row)
+{
+    if (output->format.key_format == KEY_FORMAT_UNSTATED) {
+        return true;
+    }
+    AUTO(json_release) struct json key = {.compact = true};
+    size_t size = write_stated_key(stream, output, rows, row, &key);
+    return size > 0 && size <= KEY_BYTES_MAX && utf8_is_valid(buf_bytes(&key.out));
+}
+
 static bool fits(struct plan *plan, const struct plan_output *output, const struct batch *rows,
                  size_t row)
 {
     const struct plan_stream *stream = &plan->streams[output->stream];
     AUTO(json_release) struct json record = {.compact = true};
-    (void)output_write(plan, output, rows, row, &record);
-    if (!record.failed && record.out.size <= RECORD_BYTES_MAX) {
+    size_t key_size = output_write(plan, output, rows, row, &record);
+    char text[256];
+    if (!key_fits(stream, output, rows, row)) {
+        (void)snprintf(
+            text, sizeof(text),
+            "the row's key has %zu bytes in the stream %.*s, but must be 1 to %d bytes of UTF-8",
+            key_size, NAME_ARGUMENTS(output->target), KEY_BYTES_MAX);
+    } else if (record.failed || record.out.size > RECORD_BYTES_MAX) {
+        (void)snprintf(text, sizeof(text),
+                       "the row takes %zu bytes in the stream %.*s, but a record has at most %d",
+                       record.out.size, NAME_ARGUMENTS(output->target), RECORD_BYTES_MAX);
+    } else {
         return true;
     }
-    char text[256];
-    (void)snprintf(text, sizeof(text),
-                   "the row takes %zu bytes in the stream %.*s, but a record has at most %d",
-                   record.out.size, NAME_ARGUMENTS(output->target), RECORD_BYTES_MAX);
     const struct op at = {.kind = stream->op->kind,
                           .flow = &plan->flow,
                           .pump = stream->op->pump,
@@ -118,7 +157,8 @@ bool output_admits(struct plan *plan, size_t stream, const struct batch *rows, s
 {
     const struct plan_stream *own = &plan->streams[stream];
     for (const struct plan_output *output = own->outputs; output; output = output->next) {
-        if (size_bound(own, output, rows, row) > RECORD_BYTES_MAX &&
+        if ((size_bound(own, output, rows, row) > RECORD_BYTES_MAX ||
+             !key_fits(own, output, rows, row)) &&
             !fits(plan, output, rows, row)) {
             return false;
         }

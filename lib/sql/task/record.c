@@ -18,6 +18,25 @@ bool shard_range_parse(const char *first, const char *last, struct shard_range *
     return true;
 }
 
+const struct record_parts *task_record_parts(const struct task_record *record,
+                                             const struct plan *plan, size_t input,
+                                             struct record_parts *room)
+{
+    if (!plan_input_needs_parts(plan, input)) {
+        return NULL;
+    }
+    *room =
+        record->parts
+            ? *record->parts
+            : (struct record_parts){
+                  .key = record->key, .created_ms = record->time_ms, .partition = -1, .offset = -1};
+    if (bytes_equal(room->key, bytes_of_string(NULL_PARTITION_KEY)) &&
+        plan->inputs[input].format.has_parts) {
+        room->key = bytes_of(NULL, 0);
+    }
+    return room;
+}
+
 void task_record_stamp(const struct task_record *record, struct batch *batch)
 {
     size_t row = batch->count, hidden = batch->width - 2;

@@ -135,7 +135,8 @@ const char *replay_error(const struct replay *replay)
 /* ---- lines in ---- */
 
 struct given {
-    struct bytes at, key, input, table, until, data, shard, sequence_number, hash_first, hash_last;
+    struct bytes at, created, key, input, table, until, data, shard, sequence_number, hash_first,
+        hash_last;
 };
 
 static bool read_given(struct replay *replay, struct bytes line, struct given *out)
@@ -150,6 +151,7 @@ static bool read_given(struct replay *replay, struct bytes line, struct given *o
                    {"table", &out->table},
                    {"until", &out->until},
                    {"data", &out->data},
+                   {"created", &out->created},
                    {"shard", &out->shard},
                    {"sequence_number", &out->sequence_number},
                    {"hash_first", &out->hash_first},
@@ -253,6 +255,11 @@ static bool put_record(struct replay *replay, const struct given *given)
         return fail(replay, "\"hash_first\" and \"hash_last\" must be the hash keys of a shard",
                     bytes_of(NULL, 0));
     }
+    struct record_parts parts = {.key = given->key, .partition = -1, .offset = -1};
+    if (given->created.data && !time_parse(TYPE_TIMESTAMP, given->created, &parts.created_ms)) {
+        return fail(replay, "\"created\" must be a time, but is ", given->created);
+    }
+    record.parts = given->created.data ? &parts : NULL;
     task_put(replay->task, input, &record);
     return true;
 }

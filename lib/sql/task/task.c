@@ -324,8 +324,11 @@ void task_put(struct task *task, size_t input, const struct task_record *record)
     task->counts.records++;
     task_observer_tell_read(&task->observer, record, NULL);
     feed->record = *record;
-    struct record_sink sink = {feed->batch, COLUMN_FIRST, &feed->texts, on_row,
-                               on_error,    feed,         record->key};
+    struct record_parts parts;
+    struct record_sink sink = {feed->batch,  COLUMN_FIRST,
+                               &feed->texts, on_row,
+                               on_error,     feed,
+                               record->key,  task_record_parts(record, task->plan, input, &parts)};
     if (record->read) {
         record->read(record->read_context, record->data, &sink);
     } else {
@@ -563,7 +566,7 @@ void task_put_table(struct task *task, size_t number, struct bytes record)
                               record};
     if (filling.batch) {
         struct record_sink sink = {filling.batch,  COLUMN_FIRST, &texts, on_table_row,
-                                   on_table_error, &filling,     {0}};
+                                   on_table_error, &filling,     {0},    NULL};
         record_read(table->reader, record, &sink);
     }
     arena_release(&texts);

@@ -16,6 +16,8 @@ struct task_record {
     struct bytes key, data;
     struct bytes sequence_number, shard;
     struct shard_range range; /* of that shard, if task_needs_ranges() */
+    /* Only during task_put(). NULL: it has none, so its key is `key`, and it was created at `time_ms`. */
+    const struct record_parts *parts;
     /* Makes the rows of `data`, in place of the input's format; NULL: that is used. */
     void (*read)(const void *context, struct bytes data, const struct record_sink *sink);
     const void *read_context;
@@ -29,6 +31,11 @@ struct task_record {
 
 /* From a shard's first and last hash key, in decimal. False: they are no such range. */
 bool shard_range_parse(const char *first, const char *last, struct shard_range *out);
+
+/* What the input's reader gets as record_sink.parts: `room`, or NULL if it needs none. */
+const struct record_parts *task_record_parts(const struct task_record *record,
+                                             const struct plan *plan, size_t input,
+                                             struct record_parts *room);
 
 /* Sets the time, the key and the hidden columns of the next row of an input's batch. */
 void task_record_stamp(const struct task_record *record, struct batch *batch);

@@ -436,12 +436,22 @@ int64_t parser_interval(struct parser *parser)
 
 /* ---- the whole ---- */
 
+static void note_word(struct script *script, struct bytes word)
+{
+    script->uses_rowtime |= is_among(word, " ROWTIME WINDOW WITHIN ");
+    script->uses_dollar_rowtime |= is_among(word, " $ROWTIME ");
+    script->uses_position |= is_among(word, " ROWPARTITION ROWOFFSET ");
+}
+
 /* An application's function has precedence over a built-in one, wherever it is created. */
-static void find_own_functions(struct parser *parser, struct bytes code)
+static void scan_words(struct parser *parser, struct bytes code)
 {
     struct sql_errors ignored = {0};
     struct parser scan = {.arena = parser->arena, .errors = &ignored, .rules = parser->rules};
     for (parser_begin(&scan, code); scan.token.kind != TOKEN_END; parser_step(&scan)) {
+        if (scan.token.kind != TOKEN_TEXT) {
+            note_word(parser->script, scan.token.text);
+        }
         if (parser_take(&scan, "FUNCTION")) {
             while (parser_is_next(&scan, ".") && !scan.failed) {
                 parser_step(&scan);
@@ -478,7 +488,7 @@ struct script *sql_parse(struct bytes code, enum sql_rules rules, struct arena *
         return NULL;
     }
     struct statement **end = &script->statements;
-    find_own_functions(&parser, code);
+    scan_words(&parser, code);
     parser_begin(&parser, code);
     for (;;) {
         while (parser_take(&parser, ";")) {
@@ -506,6 +516,17 @@ struct script *sql_parse(struct bytes code, enum sql_rules rules, struct arena *
                       "this STATEMENT SET has no END");
     }
     return script;
+}
+
+struct definition *sql_parse_stated_columns(struct bytes text, enum sql_rules rules,
+                                            struct script *script, struct arena *arena,
+                                            struct sql_errors *errors)
+{
+    struct parser parser = {.arena = arena, .errors = errors, .rules = rules, .script = script};
+    parser_begin(&parser, text);
+    struct definition *columns = parser_columns(&parser, NULL);
+    parser_widen_columns(&parser, columns);
+    return parser.failed ? NULL : columns;
 }
 
 struct definition *sql_parse_columns(struct bytes text, enum sql_rules rules, struct arena *arena,

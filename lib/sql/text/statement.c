@@ -337,10 +337,34 @@ static bool statement_set(struct parser *parser)
     return true;
 }
 
+/* SET 'auto.offset.reset' of ksqlDB, or a setting of how Flink's client prints. False: it is another
+ * statement. */
+static bool client_setting(struct parser *parser)
+{
+    bool is_start = is_among(parser->after.text, " auto.offset.reset ");
+    if (!parser_is(parser, "SET") ||
+        !(is_start || is_among(parser->after.text, " sql-client.execution.result-mode "))) {
+        return false;
+    }
+    parser->form = "write SET 'auto.offset.reset' = 'earliest', or 'latest'";
+    parser->script->setting = parser->token.place;
+    parser_step(parser);
+    parser_step(parser);
+    parser_want(parser, "=");
+    struct bytes value = parser_text(parser, "a value in single quotes");
+    if (is_start && !is_among(value, " earliest latest ")) {
+        parser_refuse(parser, parser->before.place, parser->form, "this is no starting position");
+    } else if (is_start) {
+        parser->script->default_start =
+            is_among(value, " earliest ") ? START_TRIM_HORIZON : START_NOW;
+    }
+    return true;
+}
+
 struct statement *parser_statement(struct parser *parser)
 {
     struct statement *s = parser_allocate(parser, sizeof(*s));
-    if (!s || parser_set_ttl(parser) || !statement_set(parser)) {
+    if (!s || parser_set_ttl(parser) || client_setting(parser) || !statement_set(parser)) {
         return NULL;
     }
     s->place = s->name_place = parser->token.place;

@@ -59,14 +59,26 @@ bool parser_watermark(struct parser *parser, struct statement *table)
 /* The column is a property of the record, by the name that Flink's connectors have for it. */
 static void metadata(struct parser *parser, struct definition *column, struct bytes key)
 {
+    static const struct {
+        const char *names;
+        enum record_part part;
+    } parts[] = {{" timestamp create-time ", PART_CREATE_TIME},
+                 {" partition ", PART_PARTITION},
+                 {" offset ", PART_OFFSET},
+                 {" headers ", PART_HEADERS},
+                 {" key ", PART_KEY_BYTES},
+                 {" topic ", PART_TOPIC}};
     static const char *const names[][2] = {{"timestamp", "APPROXIMATE_ARRIVAL_TIME"},
                                            {"partition-key", "PARTITION_KEY"},
                                            {"shard-id", "SHARD_ID"},
                                            {"sequence-number", "SEQUENCE_NUMBER"}};
+    column->is_metadata = true;
     if (is_among(key, " value.source.timestamp source.timestamp ")) {
         column->mapping = bytes_of_string("$." DEBEZIUM_SOURCE_TIME);
-        column->is_metadata = true;
         return;
+    }
+    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
+        column->part = is_among(key, parts[i].names) ? parts[i].part : column->part;
     }
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
         if (is_same_in_any_case(key, bytes_of_string(names[i][0]))) {
@@ -74,14 +86,15 @@ static void metadata(struct parser *parser, struct definition *column, struct by
             hidden->name = bytes_of_string(names[i][1]);
             column->computed = node_call(parser, "CAST", column->place, hidden, NULL);
             column->computed->type = column->type;
-            column->is_metadata = true;
             return;
         }
     }
-    parser_refuse(
-        parser, parser->before.place,
-        "write METADATA FROM 'timestamp', 'partition-key', 'shard-id' or 'sequence-number'",
-        "records have no such metadata");
+    if (column->part == PART_VALUE) {
+        parser_refuse(
+            parser, parser->before.place,
+            "write METADATA FROM 'timestamp', 'create-time', 'partition', 'offset', 'headers', 'key', 'topic', 'partition-key', 'shard-id' or 'sequence-number'",
+            "records have no such metadata");
+    }
 }
 
 /* What only the columns of tables have behind their types. */
@@ -95,6 +108,14 @@ static void table_attributes(struct parser *parser, struct statement *table,
         column->is_virtual = parser_take(parser, "VIRTUAL");
     } else if (parser_take(parser, "KEY")) {
         metadata(parser, column, bytes_of_string("partition-key"));
+        column->part = PART_KEY_FIELD;
+    } else if (parser_take(parser, "HEADERS")) {
+        metadata(parser, column, bytes_of_string("headers"));
+    } else if (parser_take_two(parser, "HEADER", "(")) {
+        column->is_metadata = true;
+        column->part = PART_HEADER;
+        column->part_name = parser_text(parser, "the header's name in quotes");
+        parser_want(parser, ")");
     } else if (parser_take_two(parser, "PRIMARY", "KEY")) {
         nodes_add(parser, &table->names, name);
         (void)parser_take_two(parser, "NOT", "ENFORCED");

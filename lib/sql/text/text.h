@@ -198,6 +198,20 @@ struct select {
     const struct item *rank_terms; /* the first item that the planner has added for a top N */
 };
 
+/* The part of a record from which a column is read. */
+enum record_part {
+    PART_VALUE,
+    PART_KEY_FIELD, /* a field of the key, or all of it, by record_format.key_format */
+    PART_KEY_BYTES,
+    PART_CREATE_TIME,
+    PART_PARTITION,
+    PART_OFFSET,
+    PART_HEADERS,
+    PART_HEADER,
+    PART_TOMBSTONE, /* whether the value is null */
+    PART_TOPIC,     /* only in a definition: the planner makes a constant of it */
+};
+
 struct definition {
     struct definition *next;
     struct place place;
@@ -205,6 +219,12 @@ struct definition {
     struct node *computed; /* name AS expression */
     bool is_metadata;      /* `computed` or `mapping` is a property of the record */
     bool is_virtual;       /* which is only read */
+    /* It counts only without `computed`. Where the parser sets both, as for METADATA FROM 'timestamp',
+     * the planner removes `computed` if the table declares a topic. */
+    enum record_part part;
+    struct bytes part_name; /* of a header, or of a field of the key */
+    bool is_in_key; /* of PART_VALUE: the key has it too, and is read if the value lacks it */
+    bool is_hidden; /* the planner has added it, and SELECT * leaves it out */
     struct type type;
     bool not_null;
     bool is_instant;            /* a TIMESTAMP with a time zone */
@@ -236,6 +256,7 @@ struct event_time {
     int64_t idle_ms, future_ms; /* 0: never, no limit */
     bool has_idle;              /* IDLE is given, if only as NONE */
     bool is_option;             /* WITH (TIMESTAMP = …): `time` is an expression, not a column */
+    bool is_implicit;           /* with `is_option`: it is the create time, and no clause says so */
 };
 #define FUTURE_DEFAULT_MS MS_HOUR
 
@@ -257,6 +278,13 @@ enum tombstone_keys {
     TOMBSTONE_KEYS_BOTH,
     TOMBSTONE_KEYS_PLAIN, /* the key is computed from fields, so all but plain text is an error */
 };
+enum key_format {
+    KEY_FORMAT_UNSTATED, /* only tombstones read the key: see enum tombstone_keys */
+    KEY_FORMAT_KSQLDB,   /* ksqlDB's KAFKA: text, or a number as Kafka's serializers write it */
+    KEY_FORMAT_RAW,      /* Flink's: the same, but a number is never text */
+    KEY_FORMAT_JSON,
+    KEY_FORMAT_SCHEMA, /* as has_schema */
+};
 struct record_format {
     enum record_kind kind;
     struct bytes row_path;                 /* {NULL, 0}: "$" */
@@ -269,9 +297,15 @@ struct record_format {
     bool has_gzip;    /* records may be compressed */
     bool is_debezium; /* of JSON: records are change events */
     bool has_options; /* it was declared by WITH (…), which hints then refer to */
+    bool
+        has_parts; /* it is read with the record's key, headers and create time: see record_parts */
+    bool has_schema; /* of JSON: values become JSON only by a registry's schema */
+    enum key_format key_format;
     /* Of an output: */
     bool has_iso_times;
-    bool has_raw_bytes; /* in CSV, as under SQL_RULES_1; no reader takes them */
+    bool omits_key;          /* the columns of the key are not in the value */
+    struct bytes key_prefix; /* the names of the key's fields are those of the columns without it */
+    bool has_raw_bytes;      /* in CSV, as under SQL_RULES_1; no reader takes them */
     enum partitioner partitioner;
     struct bytes key_delimiter; /* {NULL, 0}: "|" */
 };
@@ -279,8 +313,16 @@ struct record_format {
 /* For checksums. The formats of 1.0 keep their numbers. Gzip does not count, since it changes no row of a plain record: adding it keeps the state. */
 static inline uint32_t record_format_number(const struct record_format *format)
 {
-    return format->has_header + 2U * format->kind + 8U * format->is_debezium;
+    uint32_t key = format->key_format > KEY_FORMAT_KSQLDB ? format->key_format : 0;
+    return format->has_header + 2U * format->kind + 8U * format->is_debezium +
+           32U * format->has_schema + 64U * format->omits_key + 128U * key;
 }
+
+/* A schema registry, as the text selects it. With neither name nor URL, it is the cluster's only one. */
+struct registry_choice {
+    struct place place; /* of an input that needs it; line 0: none does */
+    struct bytes name, url;
+};
 
 enum statement_kind {
     STATEMENT_STREAM,
@@ -321,6 +363,9 @@ struct statement {
     bool declares_deletion; /* one of its own columns is DELETED_FIELD */
     struct select *select;
     struct record_format format;
+    /* Only for plan_given.describe: */
+    struct registry_choice registry;
+    struct bytes column_text; /* "a INT, b ARRAY<STRING>" */
     enum start start;
     int64_t start_ms; /* of START_AT_TIME */
     enum input_order order;
@@ -341,6 +386,12 @@ struct script {
     bool has_misread_join;        /* before SQL_RULES_3: ANTI or a similar word became an alias */
     struct place first_float;     /* line 0: no type is FLOAT or REAL */
     bool has_grace;
+    /* Words that the text has somewhere, so that inputs get only the hidden columns that it may need: */
+    bool uses_rowtime;         /* ROWTIME, WINDOW or WITHIN */
+    bool uses_dollar_rowtime;  /* `$rowtime` */
+    bool uses_position;        /* ROWPARTITION or ROWOFFSET */
+    struct place setting;      /* of the last SET of a client's setting; line 0: there is none */
+    enum start default_start;  /* by SET 'auto.offset.reset' */
     int64_t grace_ms;          /* the longest GRACE PERIOD */
     struct json_shape *shapes; /* by the number in type_json(); the planner adds some */
 };
@@ -354,6 +405,11 @@ bool sql_parse_duration(struct bytes text, int64_t *out_ms);
 
 /* How to call a function that the parser expresses by others; NULL: it is none of them. */
 const char *sql_function_usage(struct bytes name);
+
+/* The columns of statement.column_text. Their shapes are added to the script's. */
+struct definition *sql_parse_stated_columns(struct bytes text, enum sql_rules rules,
+                                            struct script *script, struct arena *arena,
+                                            struct sql_errors *errors);
 
 /* The columns of a text such as 'name TYPE VARCHAR(8), n TYPE INTEGER START 9 FOR 4'. */
 struct definition *sql_parse_columns(struct bytes text, enum sql_rules rules, struct arena *arena,

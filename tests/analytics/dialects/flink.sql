@@ -160,13 +160,13 @@ CREATE TABLE readings (n INT, p AS PROCTIME()); SELECT TUMBLE_START(p, INTERVAL 
 CREATE TABLE readings (n INT, t AS TO_TIMESTAMP_LTZ(n * 20, 0), WATERMARK FOR t AS t); SELECT SUM(n) s FROM readings GROUP BY TUMBLE(t, INTERVAL '1' MINUTE);
 --> s: 3 | 12 | 6
 
-CREATE TABLE t (a INT) WITH ('connector' = 'kafka', 'topic' = 't');
---> error: 'connector' = 'kafka' is not supported
+CREATE TABLE t (a INT) WITH ('connector' = 'jdbc');
+--> error: 'connector' = 'jdbc' is not supported
 --> hint: write WITH ('stream' = 'name') for a stream of the cluster; weirctl delivery writes streams to files, databases and search
 
 CREATE TABLE t (a INT) WITH ('format' = 'avro');
 --> error: 'format' = 'avro' is not supported
---> hint: use 'json', 'csv', 'raw' or 'debezium-json'
+--> hint: use 'json', 'csv', 'raw' or 'debezium-json', or with a schema registry 'avro-confluent', 'debezium-avro-confluent' or 'protobuf'
 
 CREATE TABLE t (a BIGINT, WATERMARK FOR a AS a);
 --> error: the column of a WATERMARK must be a TIMESTAMP
@@ -323,3 +323,29 @@ SELECT n FROM keyed WHERE n > 1;
 
 SELECT o.id, p.method FROM orders o JOIN payments p ON CAST(o.id AS STRING) = p.id AND p.ts BETWEEN o.ts AND o.ts + INTERVAL '1' MINUTE;
 --> id, method: 1, card | 4, cash
+
+-- alone
+CREATE TABLE t (a INT) WITH ('connector' = 'upsert-kafka', 'topic' = 't', 'key.format' = 'json', 'value.format' = 'json');
+
+-- alone
+CREATE TABLE t (a INT) WITH ('connector' = 'kafka', 'topic' = 't', 'scan.startup.mode' = 'specific-offsets');
+
+-- alone
+CREATE TABLE t (a INT) WITH ('connector' = 'kafka', 'topic' = 't;u');
+
+-- alone
+CREATE TABLE t (a INT) WITH ('connector' = 'kafka', 'topic-pattern' = 't.*');
+
+-- alone
+CREATE TABLE t (a INT, b INT) WITH ('connector' = 'kafka', 'topic' = 't', 'key.format' = 'raw', 'key.fields' = 'a;b');
+
+-- alone
+CREATE TABLE t (a INT) WITH ('connector' = 'kafka', 'topic' = 't', 'key.format' = 'json', 'key.fields' = 'b');
+
+-- alone
+CREATE TABLE t (a INT, e INT METADATA FROM 'leader-epoch') WITH ('connector' = 'kafka', 'topic' = 't');
+
+-- alone
+CREATE TABLE s (a INT);
+CREATE TABLE t (a INT) WITH ('connector' = 'kafka', 'topic' = 't', 'format' = 'avro-confluent');
+INSERT INTO t SELECT a FROM s;

@@ -1,0 +1,200 @@
+/* A record's key, headers, create time and offset on their way to the plan, and the schemas that its key and
+ * value name. A record is put only once its schemas are here, so the plan never waits, and an outage of the
+ * registry cannot change a row. */
+#include <stdio.h>
+#include <weir/details.h>
+
+#include "apps/analytics/live/internal.h"
+#include "base/cleanup.h"
+#include "base/split.h"
+#include "lib/delivery/spec/target.h"
+
+/* ---- schemas ---- */
+
+static bool names_schema(const struct known_schema *known, const struct framing *framing)
+{
+    return known->is_known && known->framing.kind == framing->kind &&
+           known->framing.schema_id == framing->schema_id &&
+           memcmp(known->framing.version_id, framing->version_id, UUID_BYTES) == 0;
+}
+
+static const struct serde_schema *find_known_schema(void *context, const struct framing *framing,
+                                                    struct error *why)
+{
+    const struct live_schemas *schemas = context;
+    const struct known_schema *known =
+        names_schema(&schemas->value, framing) ? &schemas->value : &schemas->key;
+    if (!names_schema(known, framing)) {
+        (void)error_set(why, STATUS_INVALID, "its schema was not fetched");
+        return NULL;
+    }
+    if (!known->schema) {
+        (void)error_set(why, STATUS_INVALID, "Weir %s", known->error.text);
+    }
+    return known->schema;
+}
+
+/* False: the record must wait. */
+static bool fetch_schema(struct live_schemas *schemas, struct known_schema *known,
+                         struct bytes data)
+{
+    struct framing framing;
+    if (!framing_read(data, &framing) || names_schema(known, &framing)) {
+        return true;
+    }
+    known->schema = NULL;
+    enum status status =
+        registry_find(schemas->registry, &framing, 0, &known->schema, &known->error);
+    known->framing = framing;
+    known->is_known = !registry_must_wait(status);
+    schemas->is_waiting = !known->is_known;
+    if (status == STATUS_UNAVAILABLE) {
+        (void)snprintf(schemas->trouble, sizeof(schemas->trouble), "%.255s", known->error.text);
+    }
+    return known->is_known;
+}
+
+bool parts_open(struct live *live)
+{
+    const struct live_options *options = live->options;
+    if (options->plan->registry.place.line == 0 || live->stage == STAGE_COMPUTE) {
+        return true;
+    }
+    if (!options->registry || options->registry[0] == '\0') {
+        return live_fail(live, WEIR_INVALID,
+                         "its definition names no schema registry: run weirctl sql update");
+    }
+    live->schemas.registry = registry_open(options->client, options->registry);
+    live->schemas.finder = (struct schema_finder){find_known_schema, &live->schemas};
+    return live->schemas.registry || live_fail(live, WEIR_NO_MEMORY, "out of memory");
+}
+
+void parts_close(struct live *live)
+{
+    registry_close(live->schemas.registry);
+}
+
+void parts_begin_round(struct live *live)
+{
+    struct live_schemas *schemas = &live->schemas;
+    if (!schemas->is_waiting) {
+        schemas->trouble[0] = '\0';
+    }
+    schemas->is_waiting = schemas->key.is_known = schemas->value.is_known = false;
+}
+
+/* ---- records ---- */
+
+bool parts_of_record(struct live *live, const struct shard *shard, struct record_parts *room,
+                     const struct record_parts **out)
+{
+    const struct plan *plan = live->options->plan;
+    const struct plan_input *input = &plan->inputs[shard->input];
+    const struct weir_read_record *record = &shard->queue[0]->records[shard->at];
+    struct live_schemas *schemas = &live->schemas;
+    *out = NULL;
+    if (!plan_input_needs_parts(plan, shard->input)) {
+        return true;
+    }
+    const struct weir_record_details *details = weir_records_details(shard->queue[0], shard->at);
+    if (!details) { /* a query that release 1.2 has run keeps running on its brokers */
+        return (!live->options->identity && !plan->exceeds_1_2 && !schemas->registry) ||
+               live_fail(live, WEIR_UNAVAILABLE,
+                         "a broker of release 1.2 gives no keys, headers or create times");
+    }
+    *room = (struct record_parts){.key = bytes_of(details->key, details->key_size),
+                                  .headers = bytes_of(details->headers, details->headers_size),
+                                  .created_ms = details->created_ms >= 0
+                                                    ? details->created_ms
+                                                    : (int64_t)record->position.arrival_ms,
+                                  .partition = details->partition,
+                                  .offset = details->offset,
+                                  .is_tombstone = details->is_tombstone,
+                                  .schemas = schemas->registry ? &schemas->finder : NULL};
+    *out = room;
+    struct bytes data = bytes_of(record->data, record->data_size);
+    return !schemas->registry ||
+           ((!input->format.has_schema || fetch_schema(schemas, &schemas->value, data)) &&
+            (!record_needs_key_schema(input->reader, data) ||
+             fetch_schema(schemas, &schemas->key, room->key)));
+}
+
+/* ---- which registry ---- */
+
+static struct bytes without_last_slash(struct bytes url)
+{
+    return bytes_of(url.data, url.size - (url.size > 0 && url.data[url.size - 1] == '/'));
+}
+
+/* Kafka's serializers take several URLs between commas. */
+static bool selects_url(struct bytes urls, const char *url)
+{
+    bool selects = urls.size == 0;
+    while (!selects && urls.size > 0) {
+        selects = is_same_in_any_case(without_last_slash(bytes_split(&urls, ',')),
+                                      without_last_slash(bytes_of_string(url)));
+    }
+    return selects;
+}
+
+static enum weir_status refuse_choice(const struct registry_choice *choice, size_t count,
+                                      struct weir_error *error)
+{
+    if (count > 1) {
+        return call_fail(error, WEIR_INVALID,
+                         "there are several schema registries: name one with 'registry' = 'NAME'");
+    }
+    if (choice->name.size > 0) {
+        (void)snprintf(error->text, sizeof(error->text), "there is no schema registry named %.*s",
+                       NAME_ARGUMENTS(choice->name));
+    } else if (choice->url.size > 0) {
+        (void)snprintf(
+            error->text, sizeof(error->text),
+            "no target that you may see has the URL %.*s: define one with weirctl delivery target create NAME --registry URL",
+            (int)(choice->url.size < 100 ? choice->url.size : 100), (const char *)choice->url.data);
+    } else {
+        (void)snprintf(
+            error->text, sizeof(error->text),
+            "you see no schema registry: define one with weirctl delivery target create NAME --registry URL");
+    }
+    return error->status = WEIR_INVALID;
+}
+
+enum weir_status live_choose_registry(struct weir_client *client, uint32_t timeout_ms,
+                                      const struct registry_choice *choice,
+                                      char out[REGISTRY_NAME_BYTES], struct weir_error *error)
+{
+    bool is_named = choice->name.size > 0;
+    (void)snprintf(out, REGISTRY_NAME_BYTES, "%.*s", (int)choice->name.size,
+                   is_named ? (const char *)choice->name.data : "");
+    const struct weir_define_options options = {
+        .what = is_named ? WEIR_DEFINE_GET : WEIR_DEFINE_LIST,
+        .definition = {.kind = TARGET_KIND, .name = is_named ? out : NULL},
+        .bodies = true};
+    AUTO(free_pointer) struct target *target = malloc(sizeof(*target));
+    struct weir_definitions *list = NULL;
+    size_t count = 0;
+    enum weir_status status =
+        target ? weir_define(client, &options, timeout_ms, &list, error) : call_lacks_memory(error);
+    if (status == WEIR_DENIED && is_named) { /* one may use a target without describing it */
+        return call_fail(error, WEIR_OK, "");
+    }
+    if (status != WEIR_OK && status != WEIR_NOT_FOUND && status != WEIR_DENIED) {
+        return status;
+    }
+    for (size_t i = 0; list && i < list->count; i++) {
+        const struct weir_definition *row = &list->definitions[i];
+        if (target_parse(bytes_of(row->body, row->body_size), target, NULL) == STATUS_OK &&
+            target_traits(target)->has_schemas &&
+            (is_named || selects_url(choice->url, target->url))) {
+            (void)snprintf(out, REGISTRY_NAME_BYTES, "%s", row->name);
+            count++;
+        }
+    }
+    weir_definitions_free(list);
+    if (count != 1) {
+        out[0] = '\0';
+        return refuse_choice(choice, count, error);
+    }
+    return WEIR_OK;
+}
