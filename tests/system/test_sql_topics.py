@@ -318,5 +318,6 @@ def test_the_api_of_aws_needs_that_permission_too(sql, registry, admin):
     sql.cluster.create(name, 1)
     text = flink(topic, "id INT", "'format' = 'avro-confluent'") + f"CREATE STREAM o WITH ('stream' = '{name}') AS SELECT * FROM t;"
     denied, allowed = (admin.user(policy(["kinesis:*", "kinesisanalytics:*", *more])) for more in ((), ("weir:UseTarget",)))
-    assert error_of(denied.kinesisanalytics.create_application, ApplicationName=name, ApplicationCode=text) == "AccessDeniedException"
-    allowed.kinesisanalytics.create_application(ApplicationName=name, ApplicationCode=text)
+    denied.kinesisanalytics.create_application(ApplicationName=name, ApplicationCode=text)  # without Inputs, it is compiled at its start
+    assert error_of(denied.kinesisanalytics.start_application, ApplicationName=name, InputConfigurations=[]) == "AccessDeniedException"
+    allowed.kinesisanalytics.start_application(ApplicationName=name, InputConfigurations=[])

@@ -326,26 +326,42 @@ SELECT o.id, p.method FROM orders o JOIN payments p ON CAST(o.id AS STRING) = p.
 
 -- alone
 CREATE TABLE t (a INT) WITH ('connector' = 'upsert-kafka', 'topic' = 't', 'key.format' = 'json', 'value.format' = 'json');
+--> error: 'upsert-kafka' takes its key from a PRIMARY KEY
+--> hint: declare PRIMARY KEY (k) NOT ENFORCED
 
 -- alone
 CREATE TABLE t (a INT) WITH ('connector' = 'kafka', 'topic' = 't', 'scan.startup.mode' = 'specific-offsets');
+--> error: 'scan.startup.mode' = 'specific-offsets' is not supported
+--> hint: use 'TRIM_HORIZON', 'LATEST' or 'AT_TIMESTAMP', or for a topic 'earliest-offset', 'latest-offset' or 'timestamp'; an application keeps its own position
 
 -- alone
 CREATE TABLE t (a INT) WITH ('connector' = 'kafka', 'topic' = 't;u');
+--> error: 'topic' = 't;u' is not supported
+--> hint: name one stream of the cluster; UNION ALL combines several
 
 -- alone
 CREATE TABLE t (a INT) WITH ('connector' = 'kafka', 'topic-pattern' = 't.*');
+--> error: 'topic-pattern' = 't.*' is not supported
+--> hint: declare a table for each topic, and combine them with UNION ALL
 
 -- alone
 CREATE TABLE t (a INT, b INT) WITH ('connector' = 'kafka', 'topic' = 't', 'key.format' = 'raw', 'key.fields' = 'a;b');
+--> error: a raw key has one column, not 2
+--> hint: use 'key.format' = 'json'
 
 -- alone
 CREATE TABLE t (a INT) WITH ('connector' = 'kafka', 'topic' = 't', 'key.format' = 'json', 'key.fields' = 'b');
+--> error: the key cannot have the column "b"
+--> hint: name a column that is neither computed nor METADATA
 
 -- alone
 CREATE TABLE t (a INT, e INT METADATA FROM 'leader-epoch') WITH ('connector' = 'kafka', 'topic' = 't');
+--> error: records have no such metadata
+--> hint: write METADATA FROM 'timestamp', 'create-time', 'partition', 'offset', 'headers', 'key', 'topic', 'partition-key', 'shard-id' or 'sequence-number'
 
 -- alone
 CREATE TABLE s (a INT);
 CREATE TABLE t (a INT) WITH ('connector' = 'kafka', 'topic' = 't', 'format' = 'avro-confluent');
 INSERT INTO t SELECT a FROM s;
+--> error: SQL reads 'avro-confluent', but cannot write it, because Weir registers no schemas
+--> hint: write 'json' for this output
