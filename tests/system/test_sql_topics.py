@@ -264,7 +264,8 @@ def test_debeziums_events_in_avro(sql, registry):
     key = registry.add(avro_record("Key", id="int"))
     topic = sql.topic(*[(key + avro(n), event + avro(0, 1, n, 10 * n, TEN, "c")) for n in (1, 2)],
                       (key + avro(1), event + avro(1, 1, 10, 0, TEN, "d")), (key + avro(1), None))
-    table = flink(topic, "id INT, v INT, PRIMARY KEY (id) NOT ENFORCED", f"'format' = 'debezium-avro-confluent', 'debezium-avro-confluent.url' = '{registry.url}'")
+    table = flink(topic, "id INT, v INT, PRIMARY KEY (id) NOT ENFORCED",
+                  f"'format' = 'debezium-avro-confluent', 'debezium-avro-confluent.url' = '{registry.url}'")
     assert sql.rows(table + "SELECT SUM(v) FROM t") == [(10,), (30,), (20,)]
     assert sql.rows(sql.cluster.run("weir", "sql", "discover", topic).stdout + f'SELECT SUM(v) FROM "{topic}"')[-1] == (20,)
 

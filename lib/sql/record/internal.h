@@ -126,6 +126,8 @@ bool coercion(const struct record_column *column, struct bytes value, struct rec
 /* The same, with other advice behind the message. */
 void coercion_with(const struct record_column *column, struct bytes value, const char *advice,
                    struct record_error *error);
+/* Whether the sink's row has DELETED_FIELD true. */
+bool row_deletes(const struct record_reader *reader, const struct record_sink *sink);
 /* Whether all columns of the value that must not be NULL are not; and the same for one column. */
 bool null_is_allowed(const struct record_reader *reader, size_t column,
                      const struct record_sink *sink, struct record_error *error);

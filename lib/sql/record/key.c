@@ -73,7 +73,8 @@ static bool is_json_object(struct bytes text)
     return json_peek(&json) == '{';
 }
 
-/* A key of one column may be that column itself, even if it is an object. Of several columns, those that
+/* A key of one column may be that column itself, even if it is an object. But a deletion by such a key could
+ * miss a row that had the column in its value, so it is an error. Of several columns, those that
  * the key lacks are NULL. */
 static bool read_key_field(struct record_reader *reader, size_t i, struct bytes key,
                            const struct record_sink *sink, struct record_error *error)
@@ -93,7 +94,8 @@ static bool read_key_field(struct record_reader *reader, size_t i, struct bytes 
         return true;
     }
     if (status != STATUS_OK && is_object &&
-        (type_is_json(column->type) || (type_is_text(column->type) && !column->is_in_key))) {
+        (type_is_json(column->type) ||
+         (type_is_text(column->type) && !(column->is_in_key && row_deletes(reader, sink))))) {
         field = (struct key_column){.value = key, .is_json = true};
     } else if (status != STATUS_OK) {
         return malformed_key(column, "", why.text, error);

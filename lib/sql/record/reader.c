@@ -122,7 +122,7 @@ void nested_coercion(const struct record_column *column, const struct nested_mis
                    type_is_nested(mismatch->type) ? container : type);
 }
 
-static bool is_deletion(const struct record_reader *reader, const struct record_sink *sink)
+bool row_deletes(const struct record_reader *reader, const struct record_sink *sink)
 {
     size_t row = sink->batch->count;
     for (size_t i = 0; reader->format.has_tombstones && i < reader->total; i++) {
@@ -141,7 +141,7 @@ bool null_is_allowed(const struct record_reader *reader, size_t column,
 {
     if (!reader->columns[column].not_null ||
         !sink->batch->columns[sink->first + column].nulls[sink->batch->count] ||
-        is_deletion(reader, sink)) {
+        row_deletes(reader, sink)) {
         return true;
     }
     error->name = "COERCION";

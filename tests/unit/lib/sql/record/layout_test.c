@@ -251,7 +251,8 @@ static void reading_release(struct reading *reading)
 static void read_record(struct reading *reading, struct bytes record)
 {
     struct arena texts = {0};
-    const struct record_sink sink = {reading->batch, 0, &texts, on_row, on_error, reading, {0}};
+    const struct record_sink sink = {reading->batch, 0,       &texts, on_row,
+                                     on_error,       reading, {0},    NULL};
     uint8_t *copy = record.size > 0 ? malloc(record.size) : NULL;
     if (copy) {
         memcpy(copy, record.data, record.size);

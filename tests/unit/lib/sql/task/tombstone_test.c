@@ -78,6 +78,39 @@ TEST(a_row_of_ksqldb_is_deleted_whether_or_not_it_has_the_field)
     assert_deletes(KSQLDB("INT"), "{\"userId\":7}", "{\"userId\":7}");
 }
 
+#define KEYED(type, format)                                                               \
+    "CREATE TABLE t (id " type " PRIMARY KEY) WITH (KAFKA_TOPIC='t', KEY_FORMAT='" format \
+    "', VALUE_FORMAT='JSON'); SELECT MAX(id) FROM t"
+
+TEST(a_key_is_read_in_its_stated_format)
+{
+    const struct {
+        const char *sql;
+        struct bytes key;
+        const char *said;
+    } cases[] = {
+        {KEYED("INT", "KAFKA"), RAW("\xff\xff\xff\xf9"), "-7\nNULL"},
+        {KEYED("INT", "KAFKA"), RAW("1234"), "1234\nNULL"},
+        {KEYED("INT", "KAFKA"), RAW("\"12\""), "12\nNULL"},
+        {KEYED("INT", "raw"), RAW("1234"), "825373492\nNULL"},
+        {KEYED("BIGINT", "KAFKA"), RAW("\0\0\0\0\0\0\0\7"), "7\nNULL"},
+        {KEYED("BIGINT", "KAFKA"), RAW("{\"id\":7}"), "7\nNULL"},
+        {KEYED("DOUBLE", "KAFKA"), RAW("\x3f\xc0\0\0"), "1.5\nNULL"},
+        {KEYED("INT", "JSON_SR"),
+         RAW("\0\0\0\0\1"
+             "7"),
+         "7\nNULL"},
+        {KEYED("DOUBLE", "KAFKA"), RAW("\x7f\xc0\0\0"), "its key is out of range"},
+        {KEYED("INT", "raw"), RAW("123"), "no binary number"},
+        {KEYED("STRING", "KAFKA"), RAW("\xff"), "its key is not UTF-8"},
+        {KEYED("STRING", "JSON"), RAW("{\"other\":1}"), "lacks the unique key"},
+        {KEYED("STRING", "AVRO"), RAW("\0\0\0\0\5\2a"), "with schema ID 5"},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        assert_has(replayed_with_tombstone(cases[i].sql, "{}", cases[i].key), cases[i].said);
+    }
+}
+
 TEST(the_error_of_a_framed_record_names_its_schema)
 {
     static const char json[] = "CREATE TABLE t (id INT); SELECT id FROM t";
