@@ -105,7 +105,7 @@ LAYERS = {
     "controller/state": "lib/access controller/state/db controller/core/election controller/core/moves controller/core proto/schema",
     "controller/state/command": "lib/team lib/identity lib/flow lib/iam lib/access lib/archive lib/delivery/spec lib/dynamodb proto/wire proto/schema "
                                 "controller/state/db controller/core/coordinator controller/core/lease controller/core/moves controller/core "
-                                "controller/state lib/kafka_topic proto/route",
+                                "controller/state lib/kafka_topic lib/usage proto/route",
     "controller/state/watch": "proto/schema controller/state/db controller/core/moves",
     "controller/context": "lib/access lib/delivery/spec proto/net proto/schema controller/state/command controller/raft lib/iam lib/iam/rights proto/route "
                           "controller/state controller/state/db controller/core controller/core/scaling controller/state/watch",
@@ -189,7 +189,7 @@ PUBLIC = ("lib/serde/framed.h", "lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/
           "lib/usage/owner.h", "lib/usage/prices.h", "lib/record/file/text.h", "broker/stream/history/meter.h", "controller/state/db/usage.h",
           "controller/active/kafka_groups.h", "controller/state/command/kafka_groups.h", "controller/state/db/kafka_groups.h",
           "controller/state/db/indexes.h", "controller/state/db/mentions.h", "controller/state/db/definition_tags.h",
-          "controller/state/db/owner.h", "proto/route/search.h",
+          "controller/state/db/owner.h", "controller/state/db/shares.h", "client/admin/create_tagged.h", "proto/route/search.h",
           "broker/stream/api/partition.h", "broker/stream/shard/ordinals.h",
           "apps/delivery/destination/list.h", "apps/delivery/redrive/redrives.h", "apps/delivery/catalog/commit.h")
 PURE = ("apps/analytics/exchange/", "apps/analytics/schedule/", "apps/archivist/core/", "apps/delivery/window/", "apps/topics/fanout/",

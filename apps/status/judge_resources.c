@@ -124,6 +124,25 @@ static void judge_teams(struct judge *judge, const char *metrics)
     }
 }
 
+static void judge_uncounted(struct judge *judge, const char *metrics)
+{
+    static const char metric[] = "weir_team_quota_uncounted_ratio";
+    char team[PROM_LABEL_BYTES], quota[PROM_LABEL_BYTES];
+    const char *again = metrics;
+    double used = 0;
+    while (prom_next(&metrics, metric, "team", team, &used) &&
+           prom_next(&again, metric, "quota", quota, &used)) {
+        if (used * 100 >= QUOTA_NEAR_PERCENT) {
+            judge_add(
+                judge, ABOUT(CODE(team_quota_uncounted), "cluster", team, "weirctl team describe "),
+                WARNING,
+                "raise the quota with weirctl team set: any change of a quota makes all count",
+                "team %s would use %.0f %% of its quota of %s if its SQL, deliveries and fan-out counted. They do not yet, because its quotas are from release 1.2",
+                team, used * 100, quota);
+        }
+    }
+}
+
 static void judge_history_divisor(struct judge *judge, const char *name, const char *metrics)
 {
     double divisor = prom_max(metrics, "weir_controller_history_divisor");
@@ -182,6 +201,7 @@ void judge_resources(struct judge *judge, const char *name, const char *metrics)
         judge_uncompacted(judge, metrics);
         judge_unbounded(judge, metrics);
         judge_teams(judge, metrics);
+        judge_uncounted(judge, metrics);
         judge_history_divisor(judge, name, metrics);
     }
 }

@@ -124,6 +124,7 @@ static void merge_increment(struct waiting_count *waiting, const Weir__FlowIncre
     to->unconverted += from->unconverted;
     to->delivered_bytes += from->delivered_bytes;
     to->converted_bytes += from->converted_bytes;
+    to->notifications += from->notifications;
     if (from->flaws != NULL) {
         waiting->flaws =
             waiting->flaws != NULL ? waiting->flaws : calloc(1, sizeof(*waiting->flaws));
@@ -223,6 +224,17 @@ static bool is_given_up(const struct count_outbox *box)
     return box->close_at_ms != 0 && (box->is_refused || clock_steady_ms() >= box->close_at_ms);
 }
 
+/* A controller of release 1.2 refuses a call that has notifications. False: it has none. */
+static bool drop_notifications(Weir__FlowCount *call)
+{
+    bool had_any = false;
+    for (size_t i = 0; i < call->n_increments; i++) {
+        had_any |= call->increments[i]->notifications != 0;
+        call->increments[i]->notifications = 0;
+    }
+    return had_any;
+}
+
 /* A controller of release 1.1 refuses a call with fields that it does not know. False: it has none. */
 static bool drop_newer_fields(Weir__FlowCount *call)
 {
@@ -246,7 +258,8 @@ static void send_counts(struct worker_runtime *runtime, Weir__FlowCount *call)
         (void)pthread_mutex_unlock(&box->lock);
         status =
             admin_ask(runtime->process.client, &question, ADMIN_WAIT(COUNTS_CALL_MS, NULL, NULL));
-        if (status == WEIR_UNSUPPORTED && drop_newer_fields(call)) {
+        while (status == WEIR_UNSUPPORTED &&
+               (drop_notifications(call) || drop_newer_fields(call))) {
             status = admin_ask(runtime->process.client, &question,
                                ADMIN_WAIT(COUNTS_CALL_MS, NULL, NULL));
         }

@@ -1,5 +1,6 @@
 /* Changes: create, delete, retention. */
 #include "client/admin/admin.h"
+#include "client/admin/create_tagged.h"
 
 /* ---- create ---- */
 
@@ -17,8 +18,9 @@ static void created(struct admin_job *job, struct bytes reply)
     stream_find(job->client, &job->find, job->stream, admin_left_ms(job), active);
 }
 
+/* `tag` may be NULL. */
 static enum weir_status create(struct weir_client *client, const char *name,
-                               const struct weir_create_options *options,
+                               const struct weir_create_options *options, Weir__Tag *tag,
                                const struct admin_way *way)
 {
     if (options->shards == 0 || options->shards > SHARDS_PER_STREAM_MAX) {
@@ -30,6 +32,8 @@ static enum weir_status create(struct weir_client *client, const char *name,
     body.shards = options->shards;
     body.retention_hours = options->retention_hours;
     body.allow_fewer_zones = options->allow_fewer_zones;
+    body.tags = &tag;
+    body.n_tags = tag != NULL;
     const struct admin_question question = {.method = RPC_CREATE_STREAM,
                                             .body = &body.base,
                                             .changes = true,
@@ -42,14 +46,25 @@ enum weir_status weir_stream_create_async(struct weir_client *client, const char
                                           const struct weir_create_options *options,
                                           weir_done_fn *done, void *context)
 {
-    return create(client, name, options, ADMIN_CALL(options->timeout_ms, done, context));
+    return create(client, name, options, NULL, ADMIN_CALL(options->timeout_ms, done, context));
 }
 
 enum weir_status weir_stream_create(struct weir_client *client, const char *name,
                                     const struct weir_create_options *options,
                                     struct weir_error *error)
 {
-    return create(client, name, options, ADMIN_WAIT(options->timeout_ms, NULL, error));
+    return create(client, name, options, NULL, ADMIN_WAIT(options->timeout_ms, NULL, error));
+}
+
+enum weir_status admin_stream_create_tagged(struct weir_client *client, const char *name,
+                                            const struct weir_create_options *options,
+                                            const char *key, const char *value,
+                                            struct weir_error *error)
+{
+    Weir__Tag tag = WEIR__TAG__INIT;
+    tag.key = admin_text(key);
+    tag.value = admin_text(value);
+    return create(client, name, options, &tag, ADMIN_WAIT(options->timeout_ms, NULL, error));
 }
 
 /* ---- delete ---- */

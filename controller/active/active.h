@@ -56,6 +56,8 @@ uint32_t scaling_warm_shards(const struct controller *c, const Weir__StreamLimit
                              uint32_t mibps);
 void scaling_metrics(const struct controller *c, struct metrics *m);
 void teams_metrics(const struct controller *c, struct metrics *m);
+/* The team's topics have sent so many bytes to HTTP subscribers. `name` may be of no team. */
+void teams_note_fan_out(const struct controller *c, const char *name, uint64_t bytes);
 /* How many more open shards the stream's team may have, as of a second ago. */
 uint32_t teams_spare_shards(const struct controller *c, const struct db_stream *stream);
 /* Replicas that should move and do not yet; and what they wait for, or "". */

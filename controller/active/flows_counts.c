@@ -74,7 +74,7 @@ void handle_flow_count(struct controller *c, struct session_call *call, Weir__Fl
     usage_of_increments(c, in, &arena, &command);
     command.count = in;
     command_for_call(c, call, &COMMAND(FLOWS, flows, &command),
-                     1 + 2 * (uint32_t)(rows + command.n_usage), on_counted);
+                     1 + 2 * (uint32_t)(rows + command.n_usage + command.n_fan_out), on_counted);
     for (size_t i = 0; i < in->n_increments; i++) {
         in->increments[i]->flaws = flaws[i];
     }

@@ -13,6 +13,7 @@
 #include "base/minmax.h"
 #include "controller/active/duty.h"
 #include "controller/state/command/kafka_groups.h"
+#include "controller/state/db/shares.h"
 #include "proto/schema/command_version.h"
 #include "proto/schema/in_arena.h"
 
@@ -272,7 +273,7 @@ void handle_kafka_member(struct controller *c, struct session_call *call, Weir__
         return;
     }
     if (joins && !coordinator_holds(s->core, in->group) &&
-        db_kafka_totals(c->db).groups >= c->options.kafka.groups_max) {
+        !db_share_has_room_for_group(c->db, in->group, c->options.kafka.groups_max)) {
         Weir__KafkaMemberReply reply = WEIR__KAFKA_MEMBER_REPLY__INIT;
         reply.error = GROUP_ERROR(POLICY_VIOLATION);
         kafka_groups_reply(call, &reply.base);

@@ -2,13 +2,20 @@
  * For TEAM_LOADS, TEAMS and metrics. */
 #include <stdio.h>
 
+#include "base/array.h"
 #include "base/cleanup.h"
+#include "base/derived_stream.h"
 #include "base/minmax.h"
 #include "base/stream_name.h"
 #include "controller/active/flows.h"
 #include "controller/context/rights.h"
+#include "controller/active/owners.h"
+#include "controller/active/topic_space.h"
+#include "controller/core/lag/lag.h"
 #include "controller/core/team_rate.h"
 #include "lib/team/team.h"
+#include "proto/schema/archive_rules.h"
+#include "proto/schema/command_version.h"
 
 enum {
     EVERY_MS = 1000,
@@ -18,23 +25,34 @@ enum {
     TOPICS_PER_TICK = 500,
     MOVES_PER_TICK = 50,
     MOVE_AGAIN_MS = 60000,
+    FREE_EVERY_MS = 10000, /* each trim changes the metadata of all brokers */
 };
 
 struct team {
     char name[TEAM_NAME_MAX + 1];
     struct team_sums {
         uint64_t stream_bytes, queue_bytes, topic_bytes, shards;
+        uint64_t derived_bytes, derived_shards; /* they count only with Team.counts_all */
+        uint64_t owed_bytes;      /* the part of topic_bytes that waits for subscribers */
+        uint64_t delivered_bytes; /* that topics keep while the team has room; they never count */
         bool is_incomplete;
     } sums;
     uint64_t complete_ms; /* when the sums last were */
     struct team_rate rate;
     uint64_t rejected_writes, throttled_until_ms;
+    uint64_t fan_out_bytes; /* sent to HTTP subscribers, and not yet paid for by its rate */
+    uint64_t fan_out_quota; /* the rate at which that debt arose */
+    struct {
+        uint32_t *ids; /* owned */
+        size_t count, capacity;
+    } exchanges;
 };
 
 struct teams {
     size_t count;
     struct team all[TEAMS_MAX]; /* as in the settings */
-    uint64_t began_ms;
+    uint64_t began_ms, paid_ms, free_ms;
+    struct topic_archives archives;
     uint64_t topics_version;  /* rows up to here are in the right streams, or were told to move */
     uint64_t topics_again_ms; /* when all are checked again, since a move may fail; or 0 */
 };
@@ -51,9 +69,21 @@ static struct team *find(const struct controller *c, const char *name)
     return at < own(c)->count ? &own(c)->all[at] : NULL;
 }
 
-static uint64_t stored_bytes(const struct team *team)
+static uint64_t stored_bytes(const struct team *team, bool counts_all)
 {
-    return team->sums.stream_bytes + team->sums.queue_bytes + team->sums.topic_bytes;
+    return team->sums.stream_bytes + team->sums.queue_bytes + team->sums.topic_bytes +
+           (counts_all ? team->sums.derived_bytes : 0);
+}
+
+static uint64_t open_shards(const struct team *team, bool counts_all)
+{
+    return team->sums.shards + (counts_all ? team->sums.derived_shards : 0);
+}
+
+static void release_team(struct team *team)
+{
+    team_rate_release(&team->rate);
+    free(team->exchanges.ids);
 }
 
 /* Keeps what is known of the teams that stay. */
@@ -72,7 +102,7 @@ static void follow_settings(struct controller *c)
         if (at < count) {
             next[at] = teams->all[i];
         } else {
-            team_rate_release(&teams->all[i].rate);
+            release_team(&teams->all[i]);
         }
     }
     memcpy(teams->all, next, count * sizeof(*next));
@@ -81,23 +111,69 @@ static void follow_settings(struct controller *c)
 
 /* ---- sums ---- */
 
-static void add_stream(struct controller *c, const struct db_stream *stream)
+static uint64_t count_open_shards(const struct controller *c, const struct db_stream *stream)
 {
-    const Weir__Team *row = team_of_stream(watch_settings(c->watch), stream->name,
-                                           watch_attributes(c->watch, stream->id));
-    struct team *team = row == NULL ? NULL : find(c, row->name);
-    if (team == NULL) {
-        return;
-    }
-    uint64_t bytes = 0;
-    team->sums.is_incomplete |= !sizes_of_stream(c, stream, &bytes);
-    team->sums.stream_bytes += bytes;
+    uint64_t count = 0;
     for (uint32_t i = 0; i < stream->shard_count; i++) {
         const struct db_shard *shard = watch_shard(c->watch, db_shard_id(stream->id, i));
-        team->sums.shards +=
+        count +=
             shard != NULL && shard->phase != DB_SHARD_DELETED &&
             (shard->lineage.state == DB_SHARD_OPEN || shard->lineage.state == DB_SHARD_SEALING);
     }
+    return count;
+}
+
+/* A shard that is retained by size drops whole segments, and only further puts end its last one. A
+ * full team makes no puts. So what the shard has beyond its usual size does not count. */
+static uint64_t excess_bytes(const struct controller *c, const struct db_stream *stream,
+                             const Weir__StreamAttributes *attributes)
+{
+    uint64_t kept = (uint64_t)attributes->retention_mib << 20, excess = 0;
+    if (kept == 0 || archive_forbids_size(attributes)) {
+        return 0;
+    }
+    for (uint32_t i = 0; i < stream->shard_count; i++) {
+        const struct db_shard *shard = watch_shard(c->watch, db_shard_id(stream->id, i));
+        const struct lag_shard *size = lag_find(sizes_lag(c), db_shard_id(stream->id, i));
+        if (shard != NULL && shard->phase != DB_SHARD_DELETED && size != NULL) {
+            excess += size->bytes - min_u64(size->bytes, kept + kept / 4);
+        }
+    }
+    return excess;
+}
+
+static void add_stream(struct controller *c, const struct db_stream *stream)
+{
+    const Weir__StreamAttributes *attributes = watch_attributes(c->watch, stream->id);
+    const Weir__Team *row = team_of_stream(watch_settings(c->watch), stream->name, attributes);
+    struct team *team = row == NULL ? NULL : find(c, row->name);
+    if (team != NULL) {
+        uint64_t bytes = 0;
+        team->sums.is_incomplete |= !sizes_of_stream(c, stream, &bytes);
+        team->sums.stream_bytes += bytes - excess_bytes(c, stream, attributes);
+        team->sums.shards += count_open_shards(c, stream);
+    }
+}
+
+/* False: the stream is not one of an SQL application or a delivery. */
+static bool add_derived(struct controller *c, const struct db_stream *stream)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    const struct owner owner = owners_of_internal_stream(c, stream, &arena);
+    struct team *team = owner.team == NULL ? NULL : find(c, owner.team->name);
+    if (team == NULL) {
+        return owner.kind != ARN_CLUSTER;
+    }
+    uint64_t bytes = 0;
+    (void)sizes_of_stream(c, stream, &bytes); /* new ones come often, and must delay no verdict */
+    team->sums.derived_bytes += bytes;
+    if (stream_is_exchange(stream->name)) {
+        team->sums.derived_shards += count_open_shards(c, stream);
+        if (ARRAY_ROOM(team->exchanges.ids, team->exchanges.count, team->exchanges.capacity)) {
+            team->exchanges.ids[team->exchanges.count++] = stream->id;
+        }
+    }
+    return true;
 }
 
 static void add_topics(struct controller *c, const struct db_stream *stream)
@@ -105,10 +181,18 @@ static void add_topics(struct controller *c, const struct db_stream *stream)
     AUTO(arena_release) struct arena arena = {0};
     const Weir__TopicStream *row = db_topic_stream_get(c->db, stream->id, &arena);
     struct team *team = row == NULL ? NULL : find(c, row->team);
-    if (team != NULL) {
-        uint64_t bytes = 0;
-        team->sums.is_incomplete |= !sizes_of_stream(c, stream, &bytes);
+    uint64_t bytes = 0, owed = 0;
+    if (team == NULL) {
+        return;
+    }
+    team->sums.is_incomplete |= !sizes_of_stream(c, stream, &bytes) || !own(c)->archives.is_current;
+    if (topic_archives_are_in(&own(c)->archives, stream->id)) {
         team->sums.topic_bytes += bytes;
+    } else if (bytes > 0) {
+        team->sums.is_incomplete |= !topic_space_owed(c, row, &owed);
+        team->sums.topic_bytes += owed;
+        team->sums.owed_bytes += owed;
+        team->sums.delivered_bytes += bytes - min_u64(bytes, owed);
     }
 }
 
@@ -133,6 +217,10 @@ static void sum_up(struct controller *c)
     bool lacks_ledger = false;
     for (size_t i = 0; i < teams->count; i++) {
         teams->all[i].sums = (struct team_sums){0};
+        teams->all[i].exchanges.count = 0;
+    }
+    if (teams->count > 0) {
+        topic_archives_follow(c, &teams->archives);
     }
     for (size_t i = 0; teams->count > 0 && i < count; i++) {
         if (streams[i]->state == DB_STREAM_DELETING) {
@@ -142,7 +230,7 @@ static void sum_up(struct controller *c)
             lacks_ledger |= !add_ledger(c, streams[i]);
         } else if (stream_is_of_topics(streams[i]->name)) {
             add_topics(c, streams[i]);
-        } else {
+        } else if (!stream_is_internal(streams[i]->name) || !add_derived(c, streams[i])) {
             add_stream(c, streams[i]);
         }
     }
@@ -157,9 +245,65 @@ uint32_t teams_spare_shards(const struct controller *c, const struct db_stream *
     const Weir__Team *row = team_of_stream(watch_settings(c->watch), stream->name,
                                            watch_attributes(c->watch, stream->id));
     const struct team *team = row == NULL || row->shards == 0 ? NULL : find(c, row->name);
-    return team == NULL ? SHARDS_PER_STREAM_MAX
-                        : (uint32_t)min_u64(row->shards - min_u64(row->shards, team->sums.shards),
-                                            SHARDS_PER_STREAM_MAX);
+    return team == NULL
+               ? SHARDS_PER_STREAM_MAX
+               : (uint32_t)min_u64(row->shards -
+                                       min_u64(row->shards, open_shards(team, row->counts_all)),
+                                   SHARDS_PER_STREAM_MAX);
+}
+
+/* ---- what topics have delivered ---- */
+
+/* It stays for replays until the team's quota has no room for it. */
+static void free_delivered(struct controller *c)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    struct teams *teams = own(c);
+    const Weir__ClusterSettings *settings = watch_settings(c->watch);
+    if (teams->count == 0 || !teams->archives.is_current || controller_now(c) < teams->free_ms) {
+        return;
+    }
+    teams->free_ms = controller_now(c) + FREE_EVERY_MS;
+    for (const Weir__TopicStream *stream = db_topic_stream_seek(c->db, 0, &arena); stream != NULL;
+         stream = db_topic_stream_seek(c->db, stream->stream + 1, &arena)) {
+        const struct team *team = find(c, stream->team);
+        const Weir__Team *row = team == NULL ? NULL : settings->teams[team - teams->all];
+        if (row != NULL && row->stored_bytes != 0 &&
+            stored_bytes(team, row->counts_all) + team->sums.delivered_bytes > row->stored_bytes &&
+            !topic_archives_are_in(&teams->archives, stream->stream)) {
+            topic_space_free_delivered(c, stream);
+        }
+    }
+}
+
+void teams_note_fan_out(const struct controller *c, const char *name, uint64_t bytes)
+{
+    struct team *team = find(c, name);
+    if (team != NULL) {
+        team->fan_out_bytes += bytes;
+    }
+}
+
+/* As at the brokers, another quota forgives the debt. */
+static void pay_for_fan_out(struct controller *c)
+{
+    struct teams *teams = own(c);
+    double seconds = (double)(controller_now(c) - teams->paid_ms) / 1000;
+    teams->paid_ms = controller_now(c);
+    for (size_t i = 0; i < teams->count; i++) {
+        struct team *team = &teams->all[i];
+        uint64_t quota = watch_settings(c->watch)->teams[i]->write_bytes;
+        double paid = seconds * (double)quota;
+        bool is_paid =
+            quota == 0 || quota != team->fan_out_quota || paid >= (double)team->fan_out_bytes;
+        team->fan_out_bytes = is_paid ? 0 : team->fan_out_bytes - (uint64_t)paid;
+        team->fan_out_quota = quota;
+    }
+}
+
+static bool fan_out_is_ahead(const struct team *team, const Weir__Team *row)
+{
+    return row->write_bytes != 0 && team->fan_out_bytes / 2 > row->write_bytes;
 }
 
 /* ---- topics get into their teams' streams ---- */
@@ -224,14 +368,18 @@ static void answer_control(struct controller *c, struct session_call *call, stru
 void handle_team_control(struct controller *c, struct session_call *call, Weir__TeamControl *in)
 {
     Weir__Command command = COMMAND(TEAM, team, in);
+    if (in->team != NULL) {
+        in->team->counts_all = command_version_is_known(c, COMMAND_VERSION_8);
+    }
     command.request = in->request;
     command_for_call_observed(c, call, &command, 1, answer_control, on_team_changed);
 }
 
 static Weir__TeamShares__Share__Storage judge_storage(const struct controller *c,
-                                                      const struct team *team, uint64_t quota)
+                                                      const struct team *team,
+                                                      const Weir__Team *row)
 {
-    if (quota != 0 && stored_bytes(team) >= quota) {
+    if (row->stored_bytes != 0 && stored_bytes(team, row->counts_all) >= row->stored_bytes) {
         return WEIR__TEAM_SHARES__SHARE__STORAGE__FULL;
     }
     uint64_t now_ms = controller_now(c);
@@ -239,6 +387,21 @@ static Weir__TeamShares__Share__Storage judge_storage(const struct controller *c
                    (team->sums.is_incomplete && now_ms < team->complete_ms + INCOMPLETE_MS)
                ? WEIR__TEAM_SHARES__SHARE__STORAGE__UNKNOWN
                : WEIR__TEAM_SHARES__SHARE__STORAGE__HAS_ROOM;
+}
+
+static void add_verdicts(const struct controller *c, const struct team *team, const Weir__Team *row,
+                         Weir__TeamShares__Share *out)
+{
+    out->storage = judge_storage(c, team, row);
+    out->stored_quota = row->stored_bytes;
+    out->holds_publishes = row->counts_all && fan_out_is_ahead(team, row);
+    if (out->storage == WEIR__TEAM_SHARES__SHARE__STORAGE__FULL) {
+        /* Otherwise its topics would wait for its queues, and its queues for its topics. */
+        out->takes_copies =
+            stored_bytes(team, row->counts_all) - team->sums.owed_bytes < row->stored_bytes;
+        out->exchanges = team->exchanges.ids;
+        out->n_exchanges = row->counts_all ? team->exchanges.count : 0;
+    }
 }
 
 void handle_team_loads(struct controller *c, struct session_call *call, Weir__TeamLoads *in)
@@ -269,8 +432,7 @@ void handle_team_loads(struct controller *c, struct session_call *call, Weir__Te
         shares[i].team = row->name;
         shares[i].millionths = (uint32_t)(1e6 * team_rate_share(&team->rate, now_ms, loop,
                                                                 row->write_bytes, in->all_loops));
-        shares[i].storage = judge_storage(c, team, row->stored_bytes);
-        shares[i].stored_quota = row->stored_bytes;
+        add_verdicts(c, team, row, &shares[i]);
         pointers[reply.n_shares++] = &shares[i];
     }
     reply_message(call, &reply.base);
@@ -285,7 +447,9 @@ static Weir__Teams__Use use_of(const struct controller *c, size_t index)
     use.queue_bytes = team->sums.queue_bytes;
     use.topic_bytes = team->sums.topic_bytes;
     use.is_incomplete = team->sums.is_incomplete;
-    use.shards = team->sums.shards;
+    use.derived_bytes = team->sums.derived_bytes;
+    use.derived_shards = team->sums.derived_shards;
+    use.shards = open_shards(team, use.team->counts_all);
     use.write_bytes = team_rate_total(&team->rate, controller_now(c));
     use.rejected_writes = team->rejected_writes;
     use.is_throttled = use.team->write_bytes != 0 && controller_now(c) < team->throttled_until_ms;
@@ -318,6 +482,19 @@ static void write_ratio(struct metrics *m, const char *team, const char *name, u
     }
 }
 
+static void write_uncounted(struct metrics *m, const struct team *team, const Weir__Team *row)
+{
+    if (team->sums.derived_bytes > 0) {
+        write_ratio(m, row->name, "stored-bytes", stored_bytes(team, true), row->stored_bytes);
+    }
+    if (team->sums.derived_shards > 0) {
+        write_ratio(m, row->name, "shards", open_shards(team, true), row->shards);
+    }
+    if (fan_out_is_ahead(team, row)) {
+        write_ratio(m, row->name, "write-bytes", row->write_bytes, row->write_bytes);
+    }
+}
+
 void teams_metrics(const struct controller *c, struct metrics *m)
 {
     size_t count = c->active ? own(c)->count : 0;
@@ -326,12 +503,22 @@ void teams_metrics(const struct controller *c, struct metrics *m)
     for (size_t i = 0; i < count; i++) {
         const Weir__Teams__Use use = use_of(c, i);
         const Weir__Team *row = use.team;
-        write_ratio(m, row->name, "stored-bytes", stored_bytes(&own(c)->all[i]), row->stored_bytes);
+        write_ratio(m, row->name, "stored-bytes", stored_bytes(&own(c)->all[i], row->counts_all),
+                    row->stored_bytes);
         write_ratio(m, row->name, "shards", use.shards, row->shards);
         write_ratio(m, row->name, "write-bytes",
                     use.is_throttled ? row->write_bytes
                                      : min_u64(use.write_bytes, row->write_bytes * 99 / 100),
                     row->write_bytes);
+    }
+    metrics_family(
+        m, "weir_team_quota_uncounted_ratio", METRIC_GAUGE,
+        "How much of a quota a team of release 1.2 would use if all that it causes counted.");
+    for (size_t i = 0; i < count; i++) {
+        const Weir__Team *row = watch_settings(c->watch)->teams[i];
+        if (!row->counts_all) {
+            write_uncounted(m, &own(c)->all[i], row);
+        }
     }
     metrics_family(m, "weir_team_rejected_writes_total", METRIC_COUNTER,
                    "Batches, sends and publishes that a team's quotas have rejected.");
@@ -346,18 +533,23 @@ void teams_metrics(const struct controller *c, struct metrics *m)
 static uint64_t tick(struct controller *c)
 {
     sum_up(c);
+    free_delivered(c);
+    pay_for_fan_out(c);
     return move_topics(c) && own(c)->count == 0 ? 0 : controller_now(c) + EVERY_MS;
 }
 
 static uint64_t begin(struct controller *c)
 {
-    own(c)->began_ms = controller_now(c);
+    own(c)->began_ms = own(c)->paid_ms = controller_now(c);
     follow_settings(c);
     return own(c)->count == 0 ? 0 : controller_now(c) + EVERY_MS;
 }
 
 static void applied(struct controller *c, const struct db_changes *changes)
 {
+    if (changes->renewed) {
+        topic_archives_release(&own(c)->archives);
+    }
     if (changes->settings || changes->renewed) {
         follow_settings(c);
     }
@@ -370,8 +562,9 @@ static void end(struct controller *c)
 {
     struct teams *teams = own(c);
     for (size_t i = 0; i < teams->count; i++) {
-        team_rate_release(&teams->all[i].rate);
+        release_team(&teams->all[i]);
     }
+    topic_archives_release(&teams->archives);
     teams->count = teams->topics_version = teams->topics_again_ms = 0;
 }
 

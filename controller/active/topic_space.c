@@ -3,6 +3,7 @@
  * A pass over the topics that are deleted or have moved finds the streams that all their topics have
  * abandoned. Such a stream is trimmed to what is still owed. Once nothing is, the next pass has its
  * topics leave it, and it goes with the last. TOPIC_TRIM orders the same trim for any of them. */
+#include "controller/active/topic_space.h"
 #include "base/array.h"
 #include "base/cleanup.h"
 #include "base/minmax.h"
@@ -173,6 +174,46 @@ static bool goes_further(const struct controller *c, const Weir__CmdTopic__Free 
     return false;
 }
 
+/* A stream that a backup shows as abandoned may have got new topics since. */
+static bool may_free_topics(struct controller *c)
+{
+    return !controller_awaits_escrow(c) &&
+           watch_settings(c->watch)->command_version >= COMMAND_VERSION_5 &&
+           expiry_clock_is_confirmed(c, controller_clock_ms(c));
+}
+
+/* ---- for quotas ---- */
+
+bool topic_space_owed(struct controller *c, const Weir__TopicStream *stream, uint64_t *out_bytes)
+{
+    AUTO(trim_release) struct trim trim = {0};
+    *out_bytes = 0;
+    if (!trim_all(c, stream->stream, 0, &trim)) {
+        return false;
+    }
+    spare_owed(c, stream, &trim);
+    for (uint32_t i = 0; i < trim.order.n_trim_offsets; i++) {
+        const struct lag_shard *size = lag_find(sizes_lag(c), db_shard_id(stream->stream, i));
+        if (size != NULL && size->records > 0) {
+            *out_bytes += (uint64_t)((double)size->bytes / (double)size->records *
+                                     (double)lag_behind_records(size, trim.order.trim_offsets[i]));
+        }
+    }
+    return true;
+}
+
+void topic_space_free_delivered(struct controller *c, const Weir__TopicStream *stream)
+{
+    AUTO(trim_release) struct trim trim = {0};
+    if (may_free_topics(c) &&
+        trim_all(c, stream->stream, controller_clock_ms(c) - GRACE_MS, &trim)) {
+        spare_owed(c, stream, &trim);
+        if (goes_further(c, &trim.order)) {
+            propose(c, &trim.order);
+        }
+    }
+}
+
 /* ---- the pass ---- */
 
 static void begin_pass(struct controller *c, struct topic_space *all)
@@ -290,10 +331,7 @@ static uint64_t tick(struct controller *c)
 {
     AUTO(arena_release) struct arena arena = {0};
     struct topic_space *all = duty_state(c, DUTY_TOPIC_SPACE);
-    /* A stream that a backup shows as abandoned may have got new topics since. */
-    if (db_topic_totals(c->db)->bytes == 0 || controller_awaits_escrow(c) ||
-        watch_settings(c->watch)->command_version < COMMAND_VERSION_5 ||
-        !expiry_clock_is_confirmed(c, controller_clock_ms(c))) {
+    if (db_topic_totals(c->db)->bytes == 0 || !may_free_topics(c)) {
         return controller_now(c) + EVERY_MS;
     }
     if (!all->is_running) {

@@ -151,6 +151,10 @@ static void submit_usage(struct controller *c)
     for (; in.n_marks < batch->mark_count; in.n_marks++) {
         in.marks[in.n_marks] = &batch->marks[in.n_marks];
     }
+    for (size_t i = 0; i < batch->sheet.count; i++) {
+        batch->sheet.rows[i]->n_amounts =
+            command_version_is_known(c, COMMAND_VERSION_8) ? USAGE_UNITS : USAGE_FIRST_UNITS;
+    }
     in.rows = batch->sheet.rows;
     in.n_rows = batch->sheet.count;
     in.levels_ms = batch->levels_ms;

@@ -1,4 +1,4 @@
-/* Usage at the active controller (docs/internals/usage.md): what its three files share, and what other
+/* Usage at the active controller (docs/internals/usage.md): what its files share, and what other
  * duties tell it. On the loop. */
 #pragma once
 
@@ -33,7 +33,9 @@ void usage_levels_note_ledger(struct controller *c, const Weir__QueueLoads__Ledg
 void usage_levels_charge(struct controller *c);
 void usage_levels_release(struct usage_levels *levels);
 
-/* Moves the bytes of deliveries from `in` to out->usage, which is in the arena. */
+/* ---- usage_flows.c: what workers have counted ---- */
+
+/* Moves the usage of deliveries and topics from `in` to `out`, in the arena. */
 void usage_of_increments(const struct controller *c, Weir__FlowCount *in, struct arena *arena,
                          Weir__CmdFlows *out);
 

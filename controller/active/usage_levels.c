@@ -1,18 +1,15 @@
-/* What is charged by time: open shards, SQL's tasks and stored bytes. Each is a level, which holds until
- * another one is seen. A new active controller charges the first level that it sees from the time up
+/* What is charged by time: shards, consumers, on-demand streams, SQL's tasks and stored bytes. Each is a level, which holds until another one is seen. A new active controller charges the first level that it sees from the time up
  * to which its predecessor has stored them. */
 #include "base/cleanup.h"
+#include "base/derived_stream.h"
 #include "base/minmax.h"
 #include "base/stream_name.h"
 #include "controller/active/flows.h"
+#include "controller/active/owners.h"
 #include "controller/active/usage.h"
-#include "controller/context/definitions.h"
 #include "controller/core/lag/lag.h"
-#include "controller/state/db/definition_tags.h"
 #include "controller/state/db/usage.h"
-#include "lib/delivery/spec/spec.h"
 #include "lib/usage/owner.h"
-#include "proto/schema/command_version.h"
 
 enum {
     LEVELS_EVERY_MS = 1000,
@@ -27,7 +24,20 @@ enum {
 /* Any other group is a ledger, by its shard. */
 enum { GROUP_OF_STREAMS, GROUP_OF_SQL };
 
-enum level_kind { LEVEL_COUNT /* of shards or tasks */, LEVEL_BYTES, LEVEL_KINDS };
+enum level_kind {
+    LEVEL_SHARDS,
+    LEVEL_CONSUMERS,
+    LEVEL_ON_DEMAND,
+    LEVEL_TASKS,
+    LEVEL_BYTES,
+    LEVEL_KINDS
+};
+
+static const enum usage_unit level_units[LEVEL_KINDS] = {
+    [LEVEL_SHARDS] = USAGE_SHARD_MS,         [LEVEL_CONSUMERS] = USAGE_CONSUMER_SHARD_MS,
+    [LEVEL_ON_DEMAND] = USAGE_ON_DEMAND_MS,  [LEVEL_TASKS] = USAGE_TASK_MS,
+    [LEVEL_BYTES] = USAGE_STORED_BYTE_HOURS,
+};
 
 struct level {
     bool is_known;
@@ -59,9 +69,7 @@ static void charge_level(struct controller *c, struct level_account *account, en
                          uint64_t hour)
 {
     struct level *level = &account->levels[kind];
-    enum usage_unit unit = kind == LEVEL_BYTES                ? USAGE_STORED_BYTE_HOURS
-                           : account->kind == USAGE_KIND(SQL) ? USAGE_TASK_MS
-                                                              : USAGE_SHARD_MS;
+    enum usage_unit unit = level_units[kind];
     double scale = kind == LEVEL_BYTES ? USAGE_HOUR_MS : 1;
     uint64_t amounts[USAGE_UNITS] = {0};
     amounts[unit] = level->owed < scale ? 0 : (uint64_t)(level->owed / scale);
@@ -111,7 +119,7 @@ static void set_level(struct controller *c, struct level_account *account, enum 
     struct level *level = &account->levels[kind];
     if (level->is_known && level->value != value) {
         accrue_level(c, account, kind);
-        if (kind == LEVEL_COUNT) {
+        if (kind != LEVEL_BYTES) {
             usage_store_soon(c);
         }
     }
@@ -153,8 +161,10 @@ static struct level_account *account_for(struct controller *c, struct level_grou
         account->kind = owner->kind;
         account->name = strdup(owner->name);
         account->team = strdup(owner->team);
-        account->levels[LEVEL_COUNT].since_ms = account->levels[LEVEL_BYTES].since_ms =
-            group->round == 0 ? max_u64(all->floor_ms, created_ms) : controller_clock_ms(c);
+        for (enum level_kind kind = 0; kind < LEVEL_KINDS; kind++) {
+            account->levels[kind].since_ms =
+                group->round == 0 ? max_u64(all->floor_ms, created_ms) : controller_clock_ms(c);
+        }
         idmap_insert(&group->accounts, &account->node);
         if (account->name == NULL || account->team == NULL) {
             free_account(group, account);
@@ -270,23 +280,60 @@ static uint64_t billed_shards(const struct controller *c, const struct db_stream
     return count;
 }
 
-/* `budget`: of rows that may still be read. NULL: only its shards are looked at. */
+static uint64_t billed_consumers(const Weir__StreamAttributes *attributes)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < attributes->n_consumers; i++) {
+        count += attributes->consumers[i]->state == WEIR__CONSUMER_STATE__CONSUMER_ACTIVE;
+    }
+    return count;
+}
+
+/* False: nobody is charged for the stream. Like SNS, a topic pays only for an archive. */
+static bool find_payer(struct controller *c, const struct db_stream *stream, struct arena *arena,
+                       Weir__UsageRow *out)
+{
+    if (usage_owner_of_stream(watch_settings(c->watch), stream->name,
+                              watch_attributes(c->watch, stream->id), out)) {
+        return true;
+    }
+    const struct owner owner = owners_of_internal_stream(c, stream, arena);
+    if (owner.kind == ARN_TOPIC) {
+        const Weir__TopicRow *topic = db_topic_find(c->db, 0, owner.name, arena);
+        *out = usage_owned_row(USAGE_KIND(TOPIC), owner.name, owner.team);
+        return topic != NULL && topic->settings->archive_days != 0;
+    }
+    *out = usage_owned_row(owner.kind == ARN_SQL ? USAGE_KIND(SQL) : USAGE_KIND(DELIVERY),
+                           owner.name, owner.team);
+    return owner.kind != ARN_CLUSTER;
+}
+
+/* `budget`: of rows that may still be read. NULL: its bytes are not looked at. */
 static void sample_stream(struct controller *c, struct level_group *group,
                           const struct db_stream *stream, uint64_t *budget)
 {
+    AUTO(arena_release) struct arena arena = {0};
+    const Weir__StreamAttributes *attributes = watch_attributes(c->watch, stream->id);
     Weir__UsageRow owner;
     uint64_t bytes = 0;
     struct level_account *account =
-        usage_owner_of_stream(watch_settings(c->watch), stream->name,
-                              watch_attributes(c->watch, stream->id), &owner)
+        find_payer(c, stream, &arena, &owner)
             ? account_for(c, group, stream->id, &owner, stream->created_ms)
             : NULL;
     if (account == NULL) {
         return;
     }
-    set_level(c, account, LEVEL_COUNT,
-              owner.kind == USAGE_KIND(STREAM) ? billed_shards(c, stream) : 0);
+    bool is_plain = owner.kind == USAGE_KIND(STREAM);
+    uint64_t shards = is_plain || stream_is_exchange(stream->name) ? billed_shards(c, stream) : 0;
+    set_level(c, account, LEVEL_SHARDS, shards);
+    set_level(c, account, LEVEL_CONSUMERS, shards * billed_consumers(attributes));
+    set_level(c, account, LEVEL_ON_DEMAND,
+              is_plain && attributes->mode == WEIR__STREAM_MODE__STREAM_ON_DEMAND);
     if (budget == NULL || !sizes_of_stream(c, stream, &bytes)) {
+        return;
+    }
+    if (stream_is_internal(stream->name) && owner.kind != USAGE_KIND(TOPIC)) {
+        set_level(c, account, LEVEL_BYTES, bytes); /* no puts are counted that could weigh it */
         return;
     }
     const struct retained retained = retained_by(c, stream);
@@ -347,68 +394,21 @@ void usage_levels_note_ledger(struct controller *c, const Weir__QueueLoads__Ledg
     end_level_round(c, group);
 }
 
-/* ---- definitions ---- */
-
-static Weir__UsageRow owner_of_definition(const struct controller *c, Weir__UsageRow__Kind kind,
-                                          const char *name, struct arena *arena)
-{
-    const Weir__ClusterSettings *settings = watch_settings(c->watch);
-    struct definition_tags found = {0};
-    if (settings != NULL && settings->n_teams > 0) {
-        const char *stored_as = kind == USAGE_KIND(SQL) ? "sql" : SPEC_KIND;
-        found = definition_tags_read(definition_body(c, stored_as, name, arena, NULL), arena);
-    }
-    return usage_owner(settings, kind, name, found.tags, found.count);
-}
-
-/* It stays empty if the delivery is deleted. */
-static void fill_delivery_row(const struct controller *c, const Weir__FlowIncrement *increment,
-                              struct arena *arena, Weir__UsageRow *row)
-{
-    AUTO(arena_release) struct arena scratch = {0};
-    char *name = arena_take(arena, DB_USAGE_TEXT_BYTES);
-    uint64_t *amounts = arena_take(arena, USAGE_UNITS * sizeof(*amounts));
-    if (!arena->failed && db_usage_definition_name(c->db, increment->owner, name)) {
-        *row = owner_of_definition(c, USAGE_KIND(DELIVERY), name, &scratch);
-        amounts[USAGE_DELIVERED_BYTES] = increment->delivered_bytes;
-        amounts[USAGE_CONVERTED_BYTES] = increment->converted_bytes;
-        row->hour = usage_hour_now(c);
-        row->amounts = amounts;
-        row->n_amounts = USAGE_UNITS;
-    }
-}
-
-void usage_of_increments(const struct controller *c, Weir__FlowCount *in, struct arena *arena,
-                         Weir__CmdFlows *out)
-{
-    Weir__UsageRow *rows = arena_take(arena, (in->n_increments + 1) * sizeof(*rows));
-    out->usage = arena_take(arena, (in->n_increments + 1) * sizeof(Weir__UsageRow *));
-    bool is_counted = !arena->failed && command_version_is_known(c, COMMAND_VERSION_7);
-    for (size_t i = 0; i < in->n_increments; i++) {
-        Weir__FlowIncrement *increment = in->increments[i];
-        if (is_counted) {
-            out->usage[i] = &rows[i];
-            weir__usage_row__init(&rows[i]);
-        }
-        if (is_counted && increment->delivered_bytes > 0) {
-            fill_delivery_row(c, increment, arena, &rows[i]);
-            out->n_usage = in->n_increments;
-        }
-        increment->delivered_bytes = increment->converted_bytes = 0;
-    }
-}
+/* ---- SQL's tasks ---- */
 
 static void sample_application(struct controller *c, struct level_group *group,
                                const Weir__Definition *row)
 {
     AUTO(arena_release) struct arena arena = {0};
-    const Weir__UsageRow owner = owner_of_definition(c, USAGE_KIND(SQL), row->name, &arena);
+    const Weir__UsageRow owner =
+        usage_owned_row(USAGE_KIND(SQL), row->name,
+                        db_owner(c->db, watch_settings(c->watch), ARN_SQL, row->name, &arena).team);
     struct level_account *account = account_for(c, group, row->id, &owner, row->created_ms);
     uint64_t tasks = 0;
     bool is_known = row->paused || flows_count_sql_tasks(c, row->id, &tasks) ||
                     controller_clock_ms(c) > usage_levels_of(c)->began_ms + LEVELS_REPORTS_MS;
     if (account != NULL && is_known) {
-        set_level(c, account, LEVEL_COUNT, tasks);
+        set_level(c, account, LEVEL_TASKS, tasks);
     }
 }
 

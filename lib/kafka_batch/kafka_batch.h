@@ -49,6 +49,7 @@ struct kafka_batch {
     uint32_t count;            /* 1 to KAFKA_BATCH_RECORDS_MAX */
     uint32_t plain_bytes;      /* of its records, decompressed */
     uint32_t data_bytes;       /* of their keys, values and headers: what usage counts */
+    uint32_t payload_units;    /* of the same, as Kinesis bills records */
     int64_t created_max_ms;    /* computed from the records; negative if none has a time */
     int64_t created_min_ms;    /* of those that have a time; INT64_MAX if none has */
     uint32_t record_bytes_max; /* of the largest record's key, value and headers */

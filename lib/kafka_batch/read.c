@@ -3,6 +3,7 @@
  *     length   i8 attributes   time delta   offset delta   key   value   count of headers   headers
  *
  * A key or a value is its length, -1 for null, and its bytes. A header is a key and a value. */
+#include "base/billing.h"
 #include "base/crc32c.h"
 #include "base/varint.h"
 #include "lib/kafka_batch/internal.h"
@@ -169,7 +170,7 @@ NODISCARD static enum status check_records(struct bytes plain, struct kafka_batc
                                     .count = batch->count,
                                     .base_ms = (int64_t)get_be64(batch->bytes.data + AT_BASE_TIME)};
     int64_t max_ms = -1, min_ms = INT64_MAX;
-    size_t data_bytes = 0, largest = 0;
+    size_t data_bytes = 0, largest = 0, payload_units = 0;
     bool has_null_key = false;
     while (records.index < records.count) {
         struct kafka_record record;
@@ -187,6 +188,7 @@ NODISCARD static enum status check_records(struct bytes plain, struct kafka_batc
         min_ms = record.time_ms >= 0 && record.time_ms < min_ms ? record.time_ms : min_ms;
         const size_t bytes = record.key.size + record.value.size + record.header_bytes;
         data_bytes += bytes;
+        payload_units += billed_steps(bytes, BILLED_RECORD_BYTES);
         largest = bytes > largest ? bytes : largest;
         has_null_key |= record.key.data == NULL;
     }
@@ -197,6 +199,7 @@ NODISCARD static enum status check_records(struct bytes plain, struct kafka_batc
     }
     batch->plain_bytes = (uint32_t)plain.size;
     batch->data_bytes = (uint32_t)data_bytes;
+    batch->payload_units = (uint32_t)payload_units;
     batch->created_max_ms = max_ms;
     batch->created_min_ms = min_ms;
     batch->record_bytes_max = (uint32_t)largest;

@@ -3,7 +3,7 @@
 #include "base/stream_name.h"
 #include "lib/team/team.h"
 
-static Weir__UsageRow owned_row(Weir__UsageRow__Kind kind, const char *name, const Weir__Team *team)
+Weir__UsageRow usage_owned_row(Weir__UsageRow__Kind kind, const char *name, const Weir__Team *team)
 {
     Weir__UsageRow row = WEIR__USAGE_ROW__INIT;
     row.kind = kind;
@@ -15,8 +15,8 @@ static Weir__UsageRow owned_row(Weir__UsageRow__Kind kind, const char *name, con
 Weir__UsageRow usage_owner(const Weir__ClusterSettings *settings, Weir__UsageRow__Kind kind,
                            const char *name, Weir__Tag *const *tags, size_t tag_count)
 {
-    return owned_row(kind, name,
-                     settings == NULL ? NULL : team_of(settings, name, tags, tag_count));
+    return usage_owned_row(kind, name,
+                           settings == NULL ? NULL : team_of(settings, name, tags, tag_count));
 }
 
 bool usage_owner_of_stream(const Weir__ClusterSettings *settings, const char *name,
@@ -28,7 +28,7 @@ bool usage_owner_of_stream(const Weir__ClusterSettings *settings, const char *na
     const Weir__Team *team = settings == NULL ? NULL : team_of_stream(settings, name, attributes);
     size_t prefix = strlen(FIREHOSE_STREAM);
     *out = attributes->for_firehose && strncmp(name, FIREHOSE_STREAM, prefix) == 0
-               ? owned_row(USAGE_KIND(DELIVERY), name + prefix, team)
-               : owned_row(USAGE_KIND(STREAM), name, team);
+               ? usage_owned_row(USAGE_KIND(DELIVERY), name + prefix, team)
+               : usage_owned_row(USAGE_KIND(STREAM), name, team);
     return true;
 }

@@ -8,7 +8,10 @@
 Weir__UsageRow usage_owner(const Weir__ClusterSettings *settings, Weir__UsageRow__Kind kind,
                            const char *name, Weir__Tag *const *tags, size_t tag_count);
 
+/* Of a resource whose team is known; `team` may be NULL. */
+Weir__UsageRow usage_owned_row(Weir__UsageRow__Kind kind, const char *name, const Weir__Team *team);
+
 /* The own stream of a Firehose stream is charged to that delivery. False: Weir keeps this stream for
- * itself, and nobody is charged. */
+ * itself, and nobody is charged for its puts and reads. */
 bool usage_owner_of_stream(const Weir__ClusterSettings *settings, const char *name,
                            const Weir__StreamAttributes *attributes, Weir__UsageRow *out);

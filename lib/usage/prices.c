@@ -115,20 +115,35 @@ static const char *after_currency_signs(const char *text)
     return text;
 }
 
+/* Whether a note is only a number, so that it may be the price, or the rest of it. */
+static bool is_bare_number(const char *note)
+{
+    const char *text = after_currency_signs(note);
+    return isdigit((uint8_t)text[0]) &&
+           *after_currency_signs(text + strspn(text, DECIMAL_DIGITS ".,")) == '\0';
+}
+
 /* NULL, or what is wrong with it. */
 static const char *read_amount(const struct price_line *line, double *out)
 {
     char number[PRICE_FIELD_BYTES], *end = NULL;
     const char *text = after_currency_signs(line->field[1]);
     size_t size = strspn(text, DECIMAL_DIGITS ".,eE+-"), whole = strspn(text, DECIMAL_DIGITS);
-    const char *rest = after_currency_signs(text + size), *note = line->field[2];
+    const char *rest = after_currency_signs(text + size);
     (void)snprintf(number, sizeof(number), "%.*s", (int)size, text);
-    if (line->delimiter == ',' && whole > 0 && whole == size && isdigit((uint8_t)note[0]) &&
-        *after_currency_signs(note + strspn(note, DECIMAL_DIGITS)) == '\0') {
-        return "is followed by digits: write a decimal point, as in 0.015";
+    if (size > 0 && is_bare_number(line->field[2])) {
+        return line->delimiter == ',' && whole == size
+                   ? "is followed by digits: write a decimal point, as in 0.015"
+                   : "is followed by another number: keep one, or put # before a note";
+    }
+    /* Spreadsheets write semicolons where the comma marks decimals, and the point thousands. */
+    bool may_have_thousands = whole > 0 && number[0] != '0' && size == whole + 4 &&
+                              strspn(number + whole + 1, DECIMAL_DIGITS) == 3;
+    if (may_have_thousands && line->delimiter == ';' && number[whole] == '.' && whole <= 3) {
+        return "has a point that may mark thousands or decimals: write 1250 or 1.2500";
     }
     if (number[whole] == ',') {
-        if (line->delimiter != ';' && whole > 0 && number[0] != '0' && size == whole + 4) {
+        if (may_have_thousands && line->delimiter != ';') {
             return "has a comma that may mark thousands or decimals: write 1500 or 1.5";
         }
         number[whole] = '.';
@@ -142,11 +157,12 @@ static const char *read_amount(const struct price_line *line, double *out)
 static enum status refuse_item(const struct price_line *line, struct error *error)
 {
     char items[256] = "";
-    for (size_t unit = 0, at = 0; unit < USAGE_UNITS; unit++) {
+    for (size_t unit = 0, at = 0; unit < USAGE_FIRST_UNITS; unit++) {
         at += (size_t)snprintf(items + at, sizeof(items) - at, "%s%s", unit > 0 ? ", " : "",
                                usage_definitions[unit].item);
     }
-    return error_set(error, STATUS_INVALID, "line %llu: \"%.40s\" is not one of %s",
+    return error_set(error, STATUS_INVALID,
+                     "line %llu: \"%.40s\" is not one of %s, or another item in the manual",
                      (unsigned long long)line->number, line->field[0], items);
 }
 

@@ -16,6 +16,13 @@ const struct usage_definition usage_definitions[USAGE_UNITS] = {
     [USAGE_DELIVERED_BYTES] = {"delivered_bytes", false, "gb_delivered", BILLED_GB},
     [USAGE_CONVERTED_BYTES] = {"converted_bytes", false, "gb_converted", BILLED_GB},
     [USAGE_TASK_MS] = {"task_hours", true, "task_hour", USAGE_HOUR_MS},
+    [USAGE_PAYLOAD_UNITS] = {"payload_units", false, "million_payload_units", 1e6},
+    [USAGE_CONSUMER_SHARD_MS] = {"consumer_shard_hours", true, "consumer_shard_hour",
+                                 USAGE_HOUR_MS},
+    [USAGE_ON_DEMAND_MS] = {"on_demand_hours", true, "on_demand_hour", USAGE_HOUR_MS},
+    [USAGE_NOTIFICATIONS] = {"notifications", false, "million_notifications", 1e6},
+    [USAGE_HTTP_NOTIFICATIONS] = {"http_notifications", false, "million_http_notifications", 1e6},
+    [USAGE_NOTIFIED_BYTES] = {"notified_bytes", false, "gb_notified", BILLED_GB},
 };
 
 const char *usage_kind_name(Weir__UsageRow__Kind kind)

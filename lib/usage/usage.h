@@ -1,6 +1,7 @@
 /* The units of usage, and a sheet that adds up rows of them. Pure, one thread at a time. */
 #pragma once
 
+#include "base/billing.h"
 #include "base/idmap.h"
 #include "proto/schema/usage.pb-c.h"
 
@@ -15,6 +16,13 @@ enum usage_unit {
     USAGE_DELIVERED_BYTES,
     USAGE_CONVERTED_BYTES,
     USAGE_TASK_MS,
+    USAGE_FIRST_UNITS, /* release 1.2 has those above */
+    USAGE_PAYLOAD_UNITS = USAGE_FIRST_UNITS,
+    USAGE_CONSUMER_SHARD_MS,
+    USAGE_ON_DEMAND_MS,
+    USAGE_NOTIFICATIONS,
+    USAGE_HTTP_NOTIFICATIONS,
+    USAGE_NOTIFIED_BYTES,
     USAGE_UNITS
 };
 
@@ -41,7 +49,7 @@ const char *usage_kind_name(Weir__UsageRow__Kind kind);
 /* How many requests a call with this payload counts for: one for each 64 KiB begun, as in SQS and SNS. */
 static inline uint64_t usage_requests(uint64_t bytes)
 {
-    return bytes == 0 ? 1 : (bytes - 1) / (64 * 1024) + 1;
+    return billed_steps(bytes, BILLED_MESSAGE_BYTES);
 }
 
 static inline uint64_t usage_amount(const Weir__UsageRow *row, enum usage_unit unit)

@@ -264,6 +264,11 @@ struct scheduled_app {
     bool has_reread;           /* it has started over once, as after a check for repeated errors */
     uint32_t
         lossy_layout; /* the coordinator's: the number of one that it does not prepare for now */
+    uint32_t tagged_layout; /* the coordinator's: its exchange is known to name this application */
+    struct {
+        uint32_t layout;
+        char cause[200];
+    } refused; /* the coordinator's: a limit allows this layout no exchange */
 };
 
 /* Whether an update waits because its one task could not rebuild the open windows. */

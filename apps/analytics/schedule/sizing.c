@@ -251,6 +251,12 @@ bool app_report(const struct schedule *schedule, const struct scheduled_app *app
                        "it keeps its compute tasks, because the last scaling has failed: %.180s",
                        split->cause[0] != '\0' ? split->cause : "rows between tasks were lost");
     }
+    if (out->trouble[0] == '\0' && app->next.number != 0 && !app->is_prepared &&
+        app->next.number == app->refused.layout) {
+        out->is_advice = true;
+        (void)snprintf(out->trouble, sizeof(out->trouble), "it cannot have %u tasks: %s",
+                       layout_tasks(&app->next), app->refused.cause);
+    }
     if (app_keeps_keys(app)) {
         out->version = app->next.version;
         out->is_advice = false;

@@ -1,5 +1,6 @@
 /* The coordinator's internal streams: it creates exchanges and the log's next generation, and deletes
  * what the schedule no longer names. Numbers only rise, so a deposed one deletes nothing in use. */
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "apps/analytics/server/run.h"
@@ -7,6 +8,7 @@
 #include "base/clock.h"
 #include "base/derived_stream.h"
 #include "base/trace.h"
+#include "client/admin/create_tagged.h"
 
 enum { POLL_MS = 2000, CLEAN_MS = 10000, EXCHANGE_HOURS = 2 };
 
@@ -132,6 +134,41 @@ static enum weir_status check_request(struct server *server, const struct reques
     return request->app.is_paused ? WEIR_IN_USE : status;
 }
 
+struct owner_tag {
+    char value[sizeof("18446744073709551615")];
+};
+
+static struct owner_tag owner_tag_of(uint64_t application)
+{
+    struct owner_tag tag;
+    (void)snprintf(tag.value, sizeof(tag.value), "%" PRIu64, application);
+    return tag;
+}
+
+/* With the tag by which it counts for its application's team. A refusal by that team's quota becomes
+ * the application's advice. */
+static enum weir_status create_owned_stream(struct server *server, const struct request *request,
+                                            const char *name, struct weir_error *error)
+{
+    const struct weir_create_options options = {.shards = request->layout.readers *
+                                                          request->layout.writers,
+                                                .retention_hours = EXCHANGE_HOURS,
+                                                .allow_fewer_zones = true,
+                                                .timeout_ms = RUN_CALL_MS};
+    enum weir_status status =
+        admin_stream_create_tagged(server->client, name, &options, EXCHANGE_OWNER_TAG,
+                                   owner_tag_of(request->app.id).value, error);
+    (void)pthread_mutex_lock(&server->lock);
+    struct scheduled_app *app = schedule_app(&server->log.schedule, request->app.id);
+    if (app && status == WEIR_LIMIT) {
+        app->refused.layout = request->layout.number;
+        (void)snprintf(app->refused.cause, sizeof(app->refused.cause), "%.*s",
+                       (int)sizeof(app->refused.cause) - 1, error->text);
+    }
+    (void)pthread_mutex_unlock(&server->lock);
+    return status == WEIR_EXISTS ? WEIR_OK : status;
+}
+
 static void create_exchange(struct server *server, const struct request *request)
 {
     const struct layout *layout = &request->layout;
@@ -144,13 +181,13 @@ static void create_exchange(struct server *server, const struct request *request
     status = status == WEIR_OK ? check_request(server, request, &text, &error) : status;
     bool needs_one_task = layout->version != request->present.version &&
                           (status == WEIR_INVALID || status == WEIR_DENIED);
+    status = status == WEIR_OK ? create_owned_stream(server, request, name, &error) : status;
     if (status == WEIR_OK) {
         const struct snapshot_owner owner = {.client = server->client,
                                              .inputs = text.inputs,
                                              .input_count = text.plan->input_count,
                                              .timeout_ms = RUN_CALL_MS};
-        status = snapshots_create_stream(&owner, name, layout->readers * layout->writers,
-                                         EXCHANGE_HOURS, &error);
+        status = snapshots_encrypt_stream(&owner, name, &error);
     }
     if (status == WEIR_OK) {
         server_post(server, &(struct entry){.type = ENTRY_PREPARED,
@@ -161,7 +198,7 @@ static void create_exchange(struct server *server, const struct request *request
                                             .app = request->app.id,
                                             .number = request->present.number,
                                             .layout = {.version = layout->version, .writers = 1}});
-    } else if (status != WEIR_IN_USE) {
+    } else if (status != WEIR_IN_USE && status != WEIR_LIMIT) {
         trace(TRACE_WARNING, "sql", "%s: cannot change to %u tasks yet: %s", request->app.name,
               layout_tasks(layout), error.text);
     }
@@ -181,6 +218,35 @@ static void rotate_log(struct server *server)
     (void)pthread_mutex_lock(&server->lock);
     if (generation == server->log.generation) {
         entries_add(&server->outbox, &(struct entry){.type = ENTRY_END});
+    }
+    (void)pthread_mutex_unlock(&server->lock);
+}
+
+/* Workers of release 1.2 create exchanges without their tag. Each coordinator sets it once. */
+static void tag_exchange(struct server *server, const char *name)
+{
+    const struct schedule *schedule = &server->log.schedule;
+    uint32_t layout = stream_number(name, EXCHANGE_STREAM_PREFIX);
+    uint64_t id = 0;
+    (void)pthread_mutex_lock(&server->lock);
+    for (size_t i = 0; layout != 0 && i < schedule->app_count; i++) {
+        const struct scheduled_app *app = &schedule->apps[i];
+        id = app->layout.number == layout && app->tagged_layout != layout ? app->id : id;
+    }
+    (void)pthread_mutex_unlock(&server->lock);
+    const struct owner_tag tag = owner_tag_of(id);
+    const struct weir_change change = {.type = WEIR_CHANGE_TAG,
+                                       .text = EXCHANGE_OWNER_TAG,
+                                       .value = tag.value,
+                                       .no_wait = true,
+                                       .timeout_ms = RUN_CALL_MS};
+    if (id == 0 || weir_stream_change(server->client, name, &change, NULL) != WEIR_OK) {
+        return;
+    }
+    (void)pthread_mutex_lock(&server->lock);
+    struct scheduled_app *app = schedule_app(&server->log.schedule, id);
+    if (app) {
+        app->tagged_layout = layout;
     }
     (void)pthread_mutex_unlock(&server->lock);
 }
@@ -224,6 +290,8 @@ static void delete_unused(struct server *server)
         const struct weir_stream *stream = &list->streams[i];
         if (stream->state == WEIR_STREAM_ACTIVE && is_unused(server, stream->name)) {
             status = weir_stream_delete(server->client, stream->name, false, RUN_CALL_MS, &error);
+        } else if (stream->state == WEIR_STREAM_ACTIVE) {
+            tag_exchange(server, stream->name);
         }
     }
     weir_stream_list_free(list);

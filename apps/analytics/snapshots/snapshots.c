@@ -150,14 +150,6 @@ enum weir_status snapshots_encrypt_stream(const struct snapshot_owner *owner, co
     return error->status = status;
 }
 
-enum weir_status snapshots_create_stream(const struct snapshot_owner *owner, const char *name,
-                                         uint32_t shards, uint32_t hours, struct weir_error *error)
-{
-    enum weir_status status =
-        call_create(owner->client, name, shards, hours, owner->timeout_ms, error);
-    return status == WEIR_OK ? snapshots_encrypt_stream(owner, name, error) : status;
-}
-
 /* The last snapshot's stream is used again, unless it is full, gone, or has another key by now. */
 static enum weir_status choose_stream(const struct snapshot_owner *owner, struct snapshot_ref *ref,
                                       char name[WEIR_STREAM_NAME_BYTES], struct weir_error *error)
@@ -174,8 +166,10 @@ static enum weir_status choose_stream(const struct snapshot_owner *owner, struct
     ref->filled_kib = 0;
     format_name(owner, (struct stream_id){owner->application, owner->task, ++ref->generation},
                 name);
-    return snapshots_create_stream(owner, name, 1, (uint32_t)min_u64(hours, RETENTION_HOURS),
-                                   error);
+    enum weir_status status =
+        call_create(owner->client, name, 1, (uint32_t)min_u64(hours, RETENTION_HOURS),
+                    owner->timeout_ms, error);
+    return status == WEIR_OK ? snapshots_encrypt_stream(owner, name, error) : status;
 }
 
 static enum weir_status delete_stream(const struct snapshot_owner *owner, const char *name,

@@ -35,9 +35,6 @@ struct snapshot_owner {
 /* Encrypts a stream as the owner's inputs are now. Several tasks may do so at once. */
 enum weir_status snapshots_encrypt_stream(const struct snapshot_owner *owner, const char *name,
                                           struct weir_error *error);
-/* The same, after creating it unless it exists. */
-enum weir_status snapshots_create_stream(const struct snapshot_owner *owner, const char *name,
-                                         uint32_t shards, uint32_t hours, struct weir_error *error);
 
 /* Where a snapshot is. Zeroed: there is none. */
 struct snapshot_ref {

@@ -23,7 +23,8 @@ static struct figure figure_of(const Weir__Teams__Use *use, size_t which)
 {
     const struct figure all[QUOTAS] = {
         [STORED_BYTES] = {"stored_bytes", "stored-bytes",
-                          use->stream_bytes + use->queue_bytes + use->topic_bytes,
+                          use->stream_bytes + use->queue_bytes + use->topic_bytes +
+                              (use->team->counts_all ? use->derived_bytes : 0),
                           use->team->stored_bytes, true},
         [SHARDS] = {"shards", "shards", use->shards, use->team->shards, false},
         [WRITE_BYTES] = {"write_bytes", "write-bytes", use->write_bytes, use->team->write_bytes,
@@ -65,10 +66,12 @@ static void write_team(struct json *json, const Weir__Teams__Use *use)
             json_number(json, "streams", use->stream_bytes);
             json_number(json, "queues", use->queue_bytes);
             json_number(json, "topics", use->topic_bytes);
+            json_number(json, "internal", use->derived_bytes);
             json_bool(json, "known", !use->is_incomplete);
         }
         json_object_end(json);
     }
+    json_bool(json, "counts_all", team->counts_all);
     json_number(json, "rejected_writes", use->rejected_writes);
     json_object_end(json);
 }
@@ -125,6 +128,11 @@ static int print_team(const struct program *program, const Weir__Teams__Use *use
                  amount_of(use->queue_bytes, true).text);
     if (team->stored_bytes != 0 || use->topic_bytes != 0) {
         (void)printf(", %s in topics", amount_of(use->topic_bytes, true).text);
+    }
+    if (use->derived_bytes != 0) {
+        (void)printf(", %s in SQL applications and deliveries%s",
+                     amount_of(use->derived_bytes, true).text,
+                     team->counts_all ? "" : " (not counted until a quota is changed)");
     }
     (void)printf("%s\nrejected  %" PRIu64 " writes\n\n",
                  use->is_incomplete ? " (some sizes are not reported yet)" : "",

@@ -6,7 +6,7 @@
 
 #include "base/bytes.h"
 
-enum { TABLE_COLUMNS_MAX = 16 };
+enum { TABLE_COLUMNS_MAX = 20 };
 enum { TABLE_CELL_BYTES = 72 }; /* for callers that wrap or shorten a long text */
 
 enum table_colour { TABLE_PLAIN, TABLE_GOOD, TABLE_BAD, TABLE_FAINT };

@@ -61,11 +61,21 @@ static const struct {
     const char *heading;
     const char *size_suffix; /* NULL: it is no size */
 } usage_columns[USAGE_UNITS] = {
-    [USAGE_SHARD_MS] = {">SHARD-H", NULL},         [USAGE_PUT_BYTES] = {">PUT", ""},
-    [USAGE_PUT_RECORDS] = {">RECORDS", NULL},      [USAGE_READ_BYTES] = {">READ", ""},
-    [USAGE_STORED_BYTE_HOURS] = {">STORED", "-h"}, [USAGE_REQUESTS] = {">REQUESTS", NULL},
-    [USAGE_DELIVERED_BYTES] = {">DELIVERED", ""},  [USAGE_CONVERTED_BYTES] = {">CONVERTED", ""},
+    [USAGE_SHARD_MS] = {">SHARD-H", NULL},
+    [USAGE_PUT_BYTES] = {">PUT", ""},
+    [USAGE_PUT_RECORDS] = {">RECORDS", NULL},
+    [USAGE_READ_BYTES] = {">READ", ""},
+    [USAGE_STORED_BYTE_HOURS] = {">STORED", "-h"},
+    [USAGE_REQUESTS] = {">REQUESTS", NULL},
+    [USAGE_DELIVERED_BYTES] = {">DELIVERED", ""},
+    [USAGE_CONVERTED_BYTES] = {">CONVERTED", ""},
     [USAGE_TASK_MS] = {">TASK-H", NULL},
+    [USAGE_PAYLOAD_UNITS] = {">UNITS", NULL},
+    [USAGE_CONSUMER_SHARD_MS] = {">CONSUMER-H", NULL},
+    [USAGE_ON_DEMAND_MS] = {">ON-DEMAND-H", NULL},
+    [USAGE_NOTIFICATIONS] = {">NOTIFICATIONS", NULL},
+    [USAGE_HTTP_NOTIFICATIONS] = {">BY-HTTP", NULL},
+    [USAGE_NOTIFIED_BYTES] = {">NOTIFIED", ""},
 };
 
 static void add_amount_cell(struct table *table, enum usage_unit unit, uint64_t amount)
@@ -168,12 +178,15 @@ static void print_csv_line(const struct usage_report *report, const struct usage
         print_text_cell(line->kind);
         print_text_cell(resource);
     }
-    for (enum usage_unit unit = 0; unit < USAGE_UNITS; unit++) {
+    for (enum usage_unit unit = 0; unit < USAGE_FIRST_UNITS; unit++) {
         (void)printf(",%s", exact_amount(line, unit).text);
     }
     if (report->prices != NULL) {
         (void)printf(",%s", exact_cost(line).text);
         print_text_cell(report->prices->currency);
+    }
+    for (enum usage_unit unit = USAGE_FIRST_UNITS; unit < USAGE_UNITS; unit++) {
+        (void)printf(",%s", exact_amount(line, unit).text);
     }
     (void)printf("\n");
 }
@@ -182,9 +195,11 @@ int usage_print_csv(const struct program *program, const struct usage_report *re
 {
     (void)printf("from,until,team%s", report->by_team ? "" : ",kind,resource");
     for (enum usage_unit unit = 0; unit < USAGE_UNITS; unit++) {
-        (void)printf(",%s", usage_definitions[unit].column);
+        /* Spreadsheets know the cost by its position, so later units come after it. */
+        bool follows_cost = unit == USAGE_FIRST_UNITS && report->prices != NULL;
+        (void)printf("%s,%s", follows_cost ? ",cost,currency" : "", usage_definitions[unit].column);
     }
-    (void)printf("%s\n", report->prices != NULL ? ",cost,currency" : "");
+    (void)printf("\n");
     for (size_t i = 0; i < report->count; i++) {
         print_csv_line(report, &report->lines[i]);
     }

@@ -8,8 +8,10 @@
 
 #include "apps/topics/server/internal.h"
 #include "base/array.h"
+#include "base/billing.h"
 #include "base/minmax.h"
 #include "lib/flow/totals.h"
+#include "proto/schema/message_size.h"
 
 /* With many subscriptions it is rarer, so that it takes a twentieth of what the worker can send. */
 enum { FILTERED_EVERY_MS = 250, FILTERED_MS_PER_SUBSCRIPTION = 10 };
@@ -42,20 +44,38 @@ struct visits {
     size_t count, capacity;
 };
 
-static void count_for(struct subscription *subscription, enum flow_outcome outcome, uint64_t count,
-                      const char *reason)
+/* `delivered` is the message of an OUTCOME_DELIVERED, for the topic's usage. */
+static void count_message(struct subscription *subscription, enum flow_outcome outcome,
+                          uint64_t count, const char *reason, const Weir__TopicRecord *delivered)
 {
     Weir__FlowIncrement increment = increment_of(subscription->topic->node.key);
     increment.subscription = (ProtobufCBinaryData){SUBSCRIPTION_ID_BYTES, subscription->id};
     increment_add(&increment, outcome, count, reason);
+    if (subscription->protocol == WEIR__SUBSCRIPTION_ROW__PROTOCOL__HTTP ||
+        subscription->protocol == WEIR__SUBSCRIPTION_ROW__PROTOCOL__HTTPS) {
+        increment.destination = WEIR__FLOW_INCREMENT__DESTINATION__HTTP;
+    }
+    if (delivered != NULL) {
+        increment.delivered_bytes =
+            message_size(delivered->message.len, delivered->attributes, delivered->n_attributes);
+        increment.notifications = billed_steps(increment.delivered_bytes, BILLED_MESSAGE_BYTES);
+    }
     (void)worker_count(subscription->topic->slice->topics->options.process, &increment);
+}
+
+static void count_for(struct subscription *subscription, enum flow_outcome outcome, uint64_t count,
+                      const char *reason)
+{
+    count_message(subscription, outcome, count, reason, NULL);
 }
 
 void counts_add(const struct send *send, uint32_t index, enum flow_outcome outcome,
                 const char *reason)
 {
-    if (send->entries[index].message->record->kind == WEIR__TOPIC_RECORD__KIND__MESSAGE) {
-        count_for(send->source->subscription, outcome, 1, reason);
+    const Weir__TopicRecord *record = send->entries[index].message->record;
+    if (record->kind == WEIR__TOPIC_RECORD__KIND__MESSAGE) {
+        count_message(send->source->subscription, outcome, 1, reason,
+                      outcome == OUTCOME_DELIVERED ? record : NULL);
     }
 }
 

@@ -12,6 +12,7 @@
 #include "lib/aws/message_attribute.h"
 #include "lib/aws/tree.h"
 #include "lib/topics/message_id.h"
+#include "proto/schema/message_size.h"
 
 enum {
     ATTRIBUTES_MAX = 100,
@@ -35,7 +36,6 @@ struct publish {
 
 static bool read_attributes(struct sns_request *q, const struct value *map, Weir__TopicRecord *out)
 {
-    struct publish *p = q->state;
     if (value_count(map) == 0 || value_count(map) > ATTRIBUTES_MAX) {
         return value_count(map) == 0 ||
                sns_invalid(q, "MessageAttributes: a message has up to %d", ATTRIBUTES_MAX);
@@ -61,7 +61,6 @@ static bool read_attributes(struct sns_request *q, const struct value *map, Weir
         next->type = messaging_text(q->r, one.type);
         next->value = messaging_binary(one.value);
         out->attributes[out->n_attributes++] = next++;
-        p->bytes += one.name.size + one.type.size + one.value.size;
     }
     return true;
 }
@@ -174,13 +173,13 @@ static bool read_message(struct sns_request *q, const Weir__TopicRow *row, const
     out->topic = row->id;
     out->message = messaging_binary(message);
     read_trace_header(q, out);
-    p->bytes += message.size;
     if (message.size == 0 || !utf8_is_valid(message)) {
         return sns_invalid(q, message.size == 0 ? "Empty message" : "Message is not valid UTF-8");
     }
     if (!read_attributes(q, value_get(in, "MessageAttributes"), out)) {
         return false;
     }
+    p->bytes += message_size(message.size, out->attributes, out->n_attributes);
     if (p->bytes <= most) {
         return read_variants(q, in, out) && read_subject(q, in, out) && read_ids(q, row, in, out) &&
                sns_inspect(q, row, out);
@@ -313,9 +312,9 @@ static void publish(struct sns_request *q, const Weir__TopicRow *row, const stru
         p->sizes[p->count++] = p->bytes - before;
     }
     struct quota *quota = quotas_of_topic(q->r->options->quotas, row);
-    if (!quota_has_room(quota, gateway_now_ms(q->r->gateway))) {
-        struct error error;
-        enum status status = quota_reject(quota, &error);
+    struct error error;
+    enum status status = quota_admit_publish(quota, gateway_now_ms(q->r->gateway), &error);
+    if (status != STATUS_OK) {
         gateway_fail(q->r, status, error.text);
         return;
     }

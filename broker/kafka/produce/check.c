@@ -85,6 +85,7 @@ static void describe(const struct kafka_batch *batch, bool uses_append_time, str
         out->header.producer_seq = (uint32_t)batch->sequence;
     }
     out->data_bytes = batch->data_bytes;
+    out->payload_units = batch->payload_units;
     out->has_created_ms = !uses_append_time;
     out->created_ms = batch->created_max_ms < 0 ? 0 : (uint64_t)batch->created_max_ms;
 }

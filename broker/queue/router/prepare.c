@@ -7,6 +7,7 @@
 #include "broker/queue/router/internal.h"
 #include "lib/aws/message_attribute.h"
 #include "proto/schema/in_arena.h"
+#include "proto/schema/message_size.h"
 
 enum { GROUP_BYTES_MAX = 128, TRACE_HEADER_BYTES_MAX = 4096 };
 
@@ -80,22 +81,13 @@ NODISCARD static enum status rebuild_metadata(struct front_job *job, Weir__Queue
     return STATUS_OK;
 }
 
-NODISCARD static enum status check_size(struct front_job *job, const Weir__QueueSettings *settings,
+NODISCARD static enum status check_size(const Weir__QueueSettings *settings,
                                         const Weir__QueueSend__Entry *in, struct error *error)
 {
-    size_t size = in->body.len;
-    if (size == 0) {
+    if (in->body.len == 0) {
         return error_set(error, STATUS_INVALID, "a message's body must not be empty");
     }
-    if (size + in->metadata.len <= settings->max_message_bytes) {
-        return STATUS_OK;
-    }
-    const Weir__QueueMetadata *metadata = weir__queue_metadata__unpack(
-        IN_ARENA(job->call->arena), in->metadata.len, in->metadata.data);
-    for (size_t i = 0; metadata != NULL && i < metadata->n_attributes; i++) {
-        const Weir__QueueAttribute *attribute = metadata->attributes[i];
-        size += strlen(attribute->name) + strlen(attribute->type) + attribute->value.len;
-    }
+    size_t size = message_size_packed(in->body.len, in->metadata);
     return size <= settings->max_message_bytes
                ? STATUS_OK
                : error_set(
@@ -170,7 +162,7 @@ enum status prepare_entry(struct front_job *job, const Weir__QueueRow *row,
     }
     enum status status =
         job->call->native_sender == NULL ? STATUS_OK : rebuild_metadata(job, in, error);
-    status = status == STATUS_OK ? check_size(job, settings, in, error) : status;
+    status = status == STATUS_OK ? check_size(settings, in, error) : status;
     if (status == STATUS_OK && row->kind == WEIR__QUEUE_ROW__KIND__FIFO) {
         status = prepare_fifo(job, settings, in, error);
     } else if (status == STATUS_OK && in->deduplication_id[0] != '\0') {

@@ -2,6 +2,7 @@
 #include "broker/queue/router/internal.h"
 #include "broker/stream/history/history.h"
 #include "broker/stream/history/meter.h"
+#include "proto/schema/message_size.h"
 
 static void record_send(struct history *history, struct history_subject queue,
                         const Weir__QueueSend *send, const Weir__QueueSendReply *reply)
@@ -38,10 +39,13 @@ static void meter_call(struct meter *meter, const struct front_call *call,
         const Weir__QueueSendReply *sent = (const Weir__QueueSendReply *)reply;
         uint64_t count = 0, singles = 0;
         for (size_t i = 0; i < sent->n_results && i < send->n_entries; i++) {
-            bool is_stored = sent->results[i]->status == STATUS_OK && !sent->results[i]->duplicate;
-            bytes += is_stored ? send->entries[i]->body.len : 0;
-            count += is_stored;
-            singles += is_stored ? usage_requests(send->entries[i]->body.len) : 0;
+            if (sent->results[i]->status == STATUS_OK && !sent->results[i]->duplicate) {
+                size_t size =
+                    message_size_packed(send->entries[i]->body.len, send->entries[i]->metadata);
+                bytes += size;
+                count++;
+                singles += usage_requests(size);
+            }
         }
         meter_put(meter, USAGE_KIND(QUEUE), call->queue, bytes, count);
         if (call->is_transfer) {
@@ -51,7 +55,8 @@ static void meter_call(struct meter *meter, const struct front_call *call,
     } else if (call->method == RPC_QUEUE_RECEIVE) {
         const Weir__QueueReceiveReply *received = (const Weir__QueueReceiveReply *)reply;
         for (size_t i = 0; i < received->n_messages; i++) {
-            bytes += received->messages[i]->body.len;
+            bytes += message_size_packed(received->messages[i]->body.len,
+                                         received->messages[i]->metadata);
         }
         meter_read(meter, USAGE_KIND(QUEUE), call->queue, bytes);
     } else if (call->method != RPC_QUEUE_SETTLE) {

@@ -14,6 +14,7 @@
 #include "broker/queue/router/ids.h"
 #include "broker/queue/router/internal.h"
 #include "broker/stream/quota/quota.h"
+#include "proto/schema/message_size.h"
 
 enum { TRANSFER_RUN = 1024 }; /* numbers that go to the same part of a standard queue */
 
@@ -217,7 +218,8 @@ static bool spend_quota(struct front_job *job, const Weir__QueueRow *row, size_t
 {
     struct quota *quota = quotas_of_queue(job->front->options.quotas, row);
     struct error error;
-    if (!quota_has_room(quota, net_now_ms(job->front->loop))) {
+    uint64_t now_ms = net_now_ms(job->front->loop);
+    if (!(job->call->is_transfer ? quota_has_room_for_copy : quota_has_room)(quota, now_ms)) {
         enum status status = quota_reject(quota, &error);
         job_fail(job, status, "%s", error.text);
         return false;
@@ -233,7 +235,7 @@ void send_start(struct front *front, struct front_call *call, const Weir__QueueR
         return;
     }
     s->request = CONTAINER_OF(call->request, Weir__QueueSend, base);
-    size_t count = s->request->n_entries, bytes = 0;
+    size_t count = s->request->n_entries, bytes = 0, counted = 0;
     if (row->kind == WEIR__QUEUE_ROW__KIND__STREAM) {
         job_fail(&s->job, STATUS_INVALID,
                  "a queue over a stream takes no messages: put records into its stream");
@@ -264,6 +266,7 @@ void send_start(struct front *front, struct front_call *call, const Weir__QueueR
         weir__queue_send_reply__result__init(s->reply.results[i]);
         if (prepare_entry(&s->job, row, in, &error) == STATUS_OK) {
             bytes += in->body.len + in->metadata.len;
+            counted += message_size_packed(in->body.len, in->metadata);
         } else {
             fail_entry(s, &s->entries[i], &error);
         }
@@ -271,7 +274,8 @@ void send_start(struct front *front, struct front_call *call, const Weir__QueueR
     if (bytes > FRONT_SEND_BYTES_MAX) {
         job_fail(&s->job, STATUS_INVALID, "the messages of a send have up to %d bytes together",
                  FRONT_SEND_BYTES_MAX);
-    } else if (spend_quota(&s->job, row, bytes) && job_ensure_token(&s->job, &s->request->token)) {
+    } else if (spend_quota(&s->job, row, counted) &&
+               job_ensure_token(&s->job, &s->request->token)) {
         advance(&s->job, row);
     }
 }

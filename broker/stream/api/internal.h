@@ -49,7 +49,7 @@ struct pending_put {
     struct session_call *call;
     struct api *api;
     uint64_t shard;
-    uint64_t bytes, records; /* that will count */
+    uint64_t bytes, records, payload_units; /* that will count */
     uint64_t came_us;
     uint32_t pace_ms;
     uint32_t refused_count; /* of a limited put */

@@ -1,6 +1,7 @@
 /* What is counted of shards, and the limits that hold for them. */
 #include "base/cleanup.h"
 #include "broker/stream/api/internal.h"
+#include "broker/stream/history/meter.h"
 #include "proto/schema/in_arena.h"
 
 enum { FORGET_MS = 60 * 1000 };
@@ -69,15 +70,28 @@ void api_measure_throttled(struct api *api, uint64_t shard, struct bytes records
     note_load(api, shard, (struct load_batch){records, count - taken, .is_throttled = true});
 }
 
+/* Firehose bills smaller steps than Kinesis, and its records have no keys of their own. */
+static uint64_t payload_units_of(const struct api *api, uint64_t shard, const struct record *record)
+{
+    if (record->data.size + record->key.size <= BILLED_FIREHOSE_BYTES) {
+        return 1;
+    }
+    const struct route_stream *stream = route_stream(api->options.route, (uint32_t)(shard >> 32));
+    return stream != NULL && stream->attributes->for_firehose
+               ? billed_steps(record->data.size, BILLED_FIREHOSE_BYTES)
+               : billed_steps(record->data.size + record->key.size, BILLED_RECORD_BYTES);
+}
+
 void api_measure(struct api *api, struct pending_put *p)
 {
     note_load(api, p->shard, (struct load_batch){.records = p->put.records, .count = p->put.count});
     struct bytes records = p->put.records;
     struct record record;
-    p->bytes = p->records = 0;
+    p->bytes = p->records = p->payload_units = 0;
     while (records.size > 0 && record_next(&records, &record) == STATUS_OK) {
         p->bytes += record.data.size + record.key.size;
         p->records++;
+        p->payload_units += payload_units_of(api, p->shard, &record);
     }
     if (api->hot_keys.count > 0) {
         hot_keys_note(&api->hot_keys, p->shard, p->put.records, p->put.count,

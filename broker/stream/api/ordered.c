@@ -7,6 +7,7 @@
 #include "broker/stream/api/internal.h"
 #include "broker/stream/api/links.h"
 #include "broker/stream/api/partition.h"
+#include "broker/stream/history/meter.h"
 #include "broker/stream/quota/quota.h"
 #include "broker/stream/shard/ordinals.h"
 
@@ -66,6 +67,7 @@ static void on_put_done(struct shard_put *put)
     }
     if (!put->duplicate) {
         api_count_put(api, b->shard, b->data_bytes, b->header.count, 0);
+        meter_payload_units(api->options.meter, (uint32_t)(b->shard >> 32), b->payload_units);
     }
     histogram_note(&api->committed, net_clock_us() - b->came_us);
     b->error.status = STATUS_OK;

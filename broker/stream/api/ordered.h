@@ -32,6 +32,7 @@ struct api_batch {
     struct batch_header header; /* the producer's fields */
     struct bytes payload;       /* verified */
     uint64_t data_bytes;        /* what counts for limits, quotas and usage */
+    uint64_t payload_units;     /* for usage */
     uint64_t created_ms;        /* the greatest create time */
     bool has_created_ms;        /* false: its records have the append time */
     uint64_t deadline_ms;       /* on net_now_ms(): it is not appended after a wait beyond this */

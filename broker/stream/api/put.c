@@ -5,6 +5,7 @@
 #include "base/cleanup.h"
 #include "base/minmax.h"
 #include "broker/stream/api/internal.h"
+#include "broker/stream/history/meter.h"
 #include "broker/stream/quota/quota.h"
 #include "proto/net/flat.h"
 #include "proto/wire/call_token.h"
@@ -34,6 +35,7 @@ static void put_done(struct shard_put *put)
     struct pending_put *p = CONTAINER_OF(put, struct pending_put, put);
     if (put->status == STATUS_OK && !put->duplicate) {
         api_count_put(p->api, p->shard, p->bytes, p->records, p->refused_count);
+        meter_payload_units(p->api->options.meter, (uint32_t)(p->shard >> 32), p->payload_units);
     }
     if (put->status == STATUS_OK) {
         uint64_t took_us = net_clock_us() - p->came_us;

@@ -102,6 +102,14 @@ void meter_put(struct meter *meter, Weir__UsageRow__Kind kind, uint64_t id, uint
     }
 }
 
+void meter_payload_units(struct meter *meter, uint32_t stream, uint64_t units)
+{
+    Weir__UsageRow *row = units == 0 ? NULL : metered_row(meter, USAGE_KIND(STREAM), stream);
+    if (row != NULL) {
+        row->amounts[USAGE_PAYLOAD_UNITS] += units;
+    }
+}
+
 void meter_read(struct meter *meter, Weir__UsageRow__Kind kind, uint64_t id, uint64_t bytes)
 {
     Weir__UsageRow *row = bytes == 0 ? NULL : metered_row(meter, kind, id);

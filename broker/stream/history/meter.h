@@ -23,9 +23,10 @@ struct meter;
 struct meter *meter_new(const struct meter_options *options); /* NULL: out of memory */
 void meter_free(struct meter *meter);                         /* NULL is fine */
 
-/* `id` is that of a stream, queue or topic. In all three, `meter` may be NULL. */
+/* `id` is that of a stream, queue or topic. In all four, `meter` may be NULL. */
 void meter_put(struct meter *meter, Weir__UsageRow__Kind kind, uint64_t id, uint64_t bytes,
                uint64_t records);
+void meter_payload_units(struct meter *meter, uint32_t stream, uint64_t units);
 void meter_read(struct meter *meter, Weir__UsageRow__Kind kind, uint64_t id, uint64_t bytes);
 void meter_requests(struct meter *meter, Weir__UsageRow__Kind kind, uint64_t id, uint64_t count);
 

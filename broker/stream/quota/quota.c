@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/array.h"
+#include "base/derived_stream.h"
 #include "base/minmax.h"
 #include "lib/team/team.h"
 
@@ -19,6 +21,13 @@ struct quota {
     uint64_t paid_ms;
     uint64_t written, rejected; /* since the last report */
     bool is_throttled;
+    bool takes_copies, holds_publishes; /* as in TeamShares */
+};
+
+/* An exchange of an SQL application whose team is full. */
+struct held_exchange {
+    uint32_t stream;
+    char team[TEAM_NAME_MAX + 1];
 };
 
 /* A resource's team. Streams have version 0, and rows of queues and topics never have. */
@@ -34,6 +43,8 @@ struct quotas {
     size_t count;
     struct quota teams[TEAMS_MAX]; /* as in the settings */
     struct answer answers[ANSWERS];
+    struct held_exchange *held;
+    size_t held_count, held_capacity;
 };
 
 struct quotas *quotas_new(void)
@@ -43,6 +54,9 @@ struct quotas *quotas_new(void)
 
 void quotas_free(struct quotas *all)
 {
+    if (all != NULL) {
+        free(all->held);
+    }
     free(all);
 }
 
@@ -69,6 +83,7 @@ void quotas_on_settings(struct quotas *all, const Weir__ClusterSettings *setting
         }
         if (quota->write_bytes != team->write_bytes) {
             quota->owed_bytes = 0;
+            quota->holds_publishes = false;
         }
         quota->stored_bytes = team->stored_bytes;
         quota->write_bytes = team->write_bytes;
@@ -88,11 +103,27 @@ static struct quota *quota_of(struct quotas *all, const Weir__Team *team)
     return at < all->count ? &all->teams[at] : NULL;
 }
 
+/* Only the controllers know whose an exchange is. Its rows count for no rate, so it has a quota only
+ * while its team is full. */
+static struct quota *quota_of_exchange(struct quotas *all, uint32_t id)
+{
+    for (size_t i = 0; i < all->held_count; i++) {
+        if (all->held[i].stream == id) {
+            size_t at = team_index(all->settings, all->held[i].team);
+            return at < all->count && quota_is_full(&all->teams[at]) ? &all->teams[at] : NULL;
+        }
+    }
+    return NULL;
+}
+
 struct quota *quotas_of_stream(struct quotas *all, uint32_t id, const char *name,
                                const Weir__StreamAttributes *attributes)
 {
     if (all == NULL || all->count == 0) {
         return NULL;
+    }
+    if (stream_is_exchange(name)) {
+        return quota_of_exchange(all, id);
     }
     struct answer *answer = &all->answers[id % ANSWERS];
     if (answer->id != id || answer->version != 0) {
@@ -156,14 +187,38 @@ static void pay(struct quota *quota, uint64_t now_ms)
     quota->paid_ms = now_ms;
 }
 
+static bool is_within_rate(struct quota *quota, uint64_t now_ms)
+{
+    pay(quota, now_ms);
+    return quota->write_bytes == 0 || quota->owed_bytes < (double)quota->write_bytes;
+}
+
 bool quota_has_room(struct quota *quota, uint64_t now_ms)
 {
-    if (quota == NULL) {
-        return true;
+    return quota == NULL || (is_within_rate(quota, now_ms) && !quota_is_full(quota));
+}
+
+bool quota_has_room_for_copy(struct quota *quota, uint64_t now_ms)
+{
+    return quota == NULL ||
+           (is_within_rate(quota, now_ms) && (!quota_is_full(quota) || quota->takes_copies));
+}
+
+enum status quota_admit_publish(struct quota *quota, uint64_t now_ms, struct error *error)
+{
+    if (!quota_has_room(quota, now_ms)) {
+        return quota_reject(quota, error);
     }
-    pay(quota, now_ms);
-    return !quota_is_full(quota) &&
-           (quota->write_bytes == 0 || quota->owed_bytes < (double)quota->write_bytes);
+    if (quota == NULL || !quota->holds_publishes || now_ms >= quota->share_until_ms) {
+        return STATUS_OK;
+    }
+    quota->rejected++;
+    quota->is_throttled = true;
+    return error_set(error, STATUS_THROTTLED,
+                     "Team %s exceeds its quota of %" PRIu64
+                     " bytes a second with what its topics send to HTTP subscribers. Publish "
+                     "less, or ask the operator to raise it.",
+                     quota->name, quota->write_bytes);
 }
 
 enum status quota_reject(struct quota *quota, struct error *error)
@@ -172,7 +227,8 @@ enum status quota_reject(struct quota *quota, struct error *error)
     if (quota_is_full(quota)) {
         return error_set(error, STATUS_THROTTLED,
                          "Team %s has reached its quota of %" PRIu64
-                         " stored bytes. Consume or delete data, or ask the operator to raise it.",
+                         " stored bytes. Delete messages, streams or SQL applications, lower a "
+                         "retention-size, or remove topics' archives or failing subscriptions.",
                          quota->name, quota->stored_bytes);
     }
     quota->is_throttled = true;
@@ -229,6 +285,24 @@ bool quotas_report(struct quotas *all, uint64_t now_ms, struct arena *arena, Wei
     return true;
 }
 
+static void hold_exchanges(struct quotas *all, const Weir__TeamShares__Share *share)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < all->held_count; i++) {
+        if (strcmp(all->held[i].team, share->team) != 0) {
+            all->held[kept++] = all->held[i];
+        }
+    }
+    all->held_count = kept;
+    for (size_t i = 0;
+         i < share->n_exchanges && ARRAY_ROOM(all->held, all->held_count, all->held_capacity);
+         i++) {
+        struct held_exchange *held = &all->held[all->held_count++];
+        held->stream = share->exchanges[i];
+        (void)snprintf(held->team, sizeof(held->team), "%s", share->team);
+    }
+}
+
 void quotas_on_shares(struct quotas *all, uint64_t now_ms, const Weir__TeamShares *in)
 {
     for (size_t i = 0; all->count > 0 && i < in->n_shares; i++) {
@@ -241,10 +315,12 @@ void quotas_on_shares(struct quotas *all, uint64_t now_ms, const Weir__TeamShare
         pay(quota, now_ms);
         quota->share = share->millionths / 1e6;
         quota->share_until_ms = now_ms + QUOTA_SHARE_LIFE_MS;
-        if (share->storage == WEIR__TEAM_SHARES__SHARE__STORAGE__FULL) {
-            quota->full_at = share->stored_quota;
-        } else if (share->storage == WEIR__TEAM_SHARES__SHARE__STORAGE__HAS_ROOM) {
-            quota->full_at = 0;
+        quota->holds_publishes = share->holds_publishes;
+        if (share->storage != WEIR__TEAM_SHARES__SHARE__STORAGE__UNKNOWN) {
+            bool is_full = share->storage == WEIR__TEAM_SHARES__SHARE__STORAGE__FULL;
+            quota->full_at = is_full ? share->stored_quota : 0;
+            quota->takes_copies = share->takes_copies;
+            hold_exchanges(all, share);
         }
     }
 }

@@ -170,8 +170,7 @@ static bool make_attributes(struct control *c, const Weir__CmdCreateStream *in)
         command_refuse(c->result, STATUS_INVALID, "A stream has at most %d tags.", TAGS_MAX);
         return false;
     }
-    return teams_allow_shards(c->db, c->settings, team_of_stream(c->settings, in->name, a),
-                              in->shards, c->result);
+    return teams_allow_stream(c->db, c->settings, in->name, a, in->shards, c->result);
 }
 
 static bool request_is_good(struct db *db, const Weir__CmdCreateStream *in,

@@ -151,6 +151,17 @@ static bool teams_allow_body(struct db *db, const Weir__Definition *in, struct d
                             team_of_stream(settings, stream.name, after), &stream, result);
 }
 
+/* Of a definition that is stored already, because a mapping's team follows from its body. */
+static bool is_definition_within_share(struct db *db, const Weir__Definition *row,
+                                       struct db_result *result)
+{
+    bool is_sql = strcmp(row->kind, "sql") == 0;
+    const struct share_claim claim = {is_sql ? SHARED_SQL : SHARED_DELIVERIES,
+                                      db_definition_count(db, row->kind), 0, DEFINITIONS_MAX,
+                                      .name = row->name};
+    return (!is_sql && strcmp(row->kind, SPEC_KIND) != 0) || teams_allow_share(db, claim, result);
+}
+
 static void create(struct db *db, Weir__Definition *in, struct db_result *result)
 {
     AUTO(free_row) Weir__Definition *other = db_definition_find(db, in->kind, in->name);
@@ -173,6 +184,10 @@ static void create(struct db *db, Weir__Definition *in, struct db_result *result
     row.created_ms = row.changed_ms = db_meta(db)->time_ms;
     db_definition_put(db, &row);
     db_definition_body_put(db, row.id, row.version, bytes_of(in->body.data, in->body.len));
+    if (!is_definition_within_share(db, &row, result)) {
+        db_definition_delete(db, row.id);
+        return;
+    }
     publish_tags(db, &row);
     answer(db, &row, result);
 }

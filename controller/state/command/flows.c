@@ -111,6 +111,9 @@ static void add_increments(struct db *db, const Weir__CmdFlows *command, struct 
                           arena);
         }
     }
+    for (size_t i = 0; is_new && i < command->n_fan_out; i++) {
+        db_usage_add(db, command->fan_out[i]);
+    }
 }
 
 static void store_loss(struct db *db, Weir__FlowLoss sample, struct arena *arena)

@@ -13,6 +13,7 @@
 #include "controller/core/coordinator/mutant.h"
 #include "controller/state/command/attributes.h"
 #include "controller/state/command/internal.h"
+#include "controller/state/db/shares.h"
 #include "proto/route/kafka_chain.h"
 
 enum { KAFKA_HOUR_MS = 60 * 60 * 1000, KAFKA_USE_STEP_MS = 60 * 1000 };
@@ -91,10 +92,11 @@ static kafka_group_error judge_commit(struct committing *w, const Weir__KafkaCom
         /* Offsets are removed under members only if none of them reads the topic. */
         return w->group.member_count > 0 && !in->removes && !COORDINATOR_MUTANT(OUTSIDER_COMMITS)
                    ? GROUP_ERROR(UNKNOWN_MEMBER_ID)
-               : exists                                 ? GROUP_ERROR(NONE)
-               : in->removes                            ? GROUP_ERROR(GROUP_ID_NOT_FOUND)
-               : totals.groups >= w->limits->groups_max ? GROUP_ERROR(POLICY_VIOLATION)
-                                                        : GROUP_ERROR(NONE);
+               : exists      ? GROUP_ERROR(NONE)
+               : in->removes ? GROUP_ERROR(GROUP_ID_NOT_FOUND)
+               : !db_share_has_room_for_group(w->db, in->group, w->limits->groups_max)
+                   ? GROUP_ERROR(POLICY_VIOLATION)
+                   : GROUP_ERROR(NONE);
     }
     if (exists && !db_kafka_member_exists(w->db, &w->group, in->member) &&
         !COORDINATOR_MUTANT(MEMBER_UNCHECKED)) {

@@ -9,6 +9,7 @@
 #include "base/stream_name.h"
 #include "controller/core/lease/mutant.h"
 #include "controller/state/command/lease_start.h"
+#include "controller/state/command/teams.h"
 #include "proto/schema/command_version.h"
 
 bool lease_name_is_good(const char *what, const char *name, const char *more,
@@ -182,6 +183,11 @@ bool lease_application_make(struct db *db, const char *name, struct db_applicati
         command_refuse(result, STATUS_LIMIT,
                        "there are %d applications already: delete one that is not used any more",
                        COMMAND_APPLICATIONS_MAX);
+        return false;
+    }
+    const struct share_claim claim = {SHARED_APPLICATIONS, db_application_count(db), 1,
+                                      COMMAND_APPLICATIONS_MAX, .name = name};
+    if (!stream_is_internal(name) && !teams_allow_share(db, claim, result)) {
         return false;
     }
     *out =

@@ -259,6 +259,9 @@ static void record_first_queue(struct db *db)
 static void create(struct queue_change *c, Weir__QueueResult *out)
 {
     const Weir__QueueControl *in = c->command->control;
+    const struct share_claim claim = {
+        SHARED_QUEUES, db_queue_totals(c->db)->count, 1, c->command->queues_max, in->name, in->tags,
+        in->n_tags};
     Weir__QueueRow *row = db_queue_find(c->db, 0, in->name, &c->arena);
     if (row != NULL && in->exclusive) {
         command_refuse(c->result, STATUS_EXISTS, "Queue %s already exists.", row->name);
@@ -270,7 +273,8 @@ static void create(struct queue_change *c, Weir__QueueResult *out)
                        "The cluster has its limit of %u queues: "
                        "raise queues-max in the controllers' configuration.",
                        c->command->queues_max);
-    } else if ((row = queue_new_row(c, in->name)) != NULL && take_start(c, row) &&
+    } else if (teams_allow_share(c->db, claim, c->result) &&
+               (row = queue_new_row(c, in->name)) != NULL && take_start(c, row) &&
                queue_settings_set(c, row) && change_tags(c, row) && has_room(c, row, 0) &&
                queue_layout_add(c, row, 0)) {
         queue_store(c, row);

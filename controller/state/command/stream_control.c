@@ -195,7 +195,9 @@ static bool change_mode(struct control *c)
     }
     if (in->mode != a->mode) {
         uint32_t limit = control_limit(c->settings->mode_change_limit, COMMAND_MODE_CHANGES_MAX);
-        if ((on_demand && !control_may_be_on_demand(c)) ||
+        if ((on_demand &&
+             (!control_may_be_on_demand(c) ||
+              !teams_allow_on_demand(c->db, c->settings, c->stream.name, a, c->result))) ||
             !control_count_change(c, limit, &a->mode_changes_ms, &a->n_mode_changes_ms, "mode")) {
             return false;
         }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/hex.h"
+#include "controller/state/command/teams.h"
 #include "controller/state/command/topics.h"
 #include "proto/schema/command_version.h"
 #include "proto/schema/topic_settings.h"
@@ -124,6 +125,19 @@ static bool may_add(struct queue_change *c, const Weir__SubscriptionRow *row)
                PENDING_MAX);
 }
 
+/* Whether the topic's team may have so many more. */
+static bool is_within_share(struct queue_change *c, const Weir__TopicRow *topic, uint64_t more,
+                            bool are_pending)
+{
+    const struct db_topic_totals *totals = db_topic_totals(c->db);
+    const struct share_claim all = {SHARED_SUBSCRIPTIONS, totals->subscriptions, more,
+                                    c->command->topic->subscriptions_max, .name = topic->name};
+    const struct share_claim pending = {SHARED_PENDING, totals->pending, more, PENDING_MAX,
+                                        .name = topic->name};
+    return teams_allow_share(c->db, all, c->result) &&
+           (!are_pending || teams_allow_share(c->db, pending, c->result));
+}
+
 /* Gives the row its own copy of its settings, with those of the command. Returns whether they differ. */
 static bool take_settings(struct queue_change *c, Weir__SubscriptionRow *row, uint32_t given)
 {
@@ -195,7 +209,7 @@ static void subscribe(struct queue_change *c, Weir__TopicRow *topic, Weir__Queue
     row.created_ms = c->now_ms;
     row.replay = 0;
     (void)take_settings(c, &row, 0);
-    if (fits(c, topic, &row) && may_add(c, &row)) {
+    if (fits(c, topic, &row) && may_add(c, &row) && is_within_share(c, topic, 1, row.pending)) {
         begin_version(c, topic, &row, row.settings->replay_from_ms != 0);
         record_event(c, topic, &row, "has the new subscription ");
         isolate_if_large(c, topic, 1);
@@ -212,7 +226,8 @@ static void confirm(struct queue_change *c, const Weir__TopicRow *topic,
     if (old->until != 0 && current != NULL) {
         out->subscription = current->id; /* its endpoint has subscribed again */
     } else if (old->until != 0) {
-        if (may_add(c, &row) && topic_has_room(c, &row.base, 0)) {
+        if (may_add(c, &row) && is_within_share(c, topic, 1, row.pending) &&
+            topic_has_room(c, &row.base, 0)) {
             begin_version(c, topic, &row, false);
             record_event(c, topic, &row, "has the restored subscription ");
         }
@@ -277,17 +292,23 @@ void subscription_change(struct queue_change *c, Weir__TopicRow *topic, Weir__Qu
 
 /* ---- imports ---- */
 
-/* False: it is refused. `left` rows of the import follow it. */
+/* False: it is refused. Rows follow it in its command, and `later` rows in other commands. */
 static bool import_row(struct queue_change *c, const Weir__TopicRow *topic,
-                       Weir__SubscriptionRow row, uint64_t left, Weir__TopicImported *out)
+                       Weir__SubscriptionRow row, uint64_t left_in_command, uint64_t later,
+                       Weir__TopicImported *out)
 {
     const Weir__SubscriptionRow *old = find_equal(c, topic->id, row.fingerprint);
     if (old == NULL) {
         row.topic = topic->id;
         row.created_ms = c->now_ms;
         row.since = row.changed = next_revision(c);
-        if (!topic_has_room_for_all(c, weir__subscription_row__get_packed_size(&row), 1 + left) ||
+        if (!topic_has_room_for_all(c, weir__subscription_row__get_packed_size(&row),
+                                    1 + left_in_command + later) ||
             !fits(c, topic, &row) || !may_add(c, &row)) {
+            return false;
+        }
+        /* A count can read all topics, so the first new row asks for the rest of its command. */
+        if (out->added == 0 && !is_within_share(c, topic, 1 + left_in_command, false)) {
             return false;
         }
         begin_version(c, topic, &row, false);
@@ -324,7 +345,7 @@ void subscriptions_import(struct queue_change *c, const Weir__TopicImport *in,
         uint32_t differing = out->differing;
         row.principal = in->principal;
         row.base_url = in->base_url;
-        if (!import_row(c, topic, row, in->n_rows - 1 - i + in->after, out)) {
+        if (!import_row(c, topic, row, in->n_rows - 1 - i, in->after, out)) {
             break;
         }
         out->differing_line = out->differing > differing ? in->lines[i] : out->differing_line;

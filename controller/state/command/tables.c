@@ -6,6 +6,7 @@
 
 #include "base/cleanup.h"
 #include "controller/state/command/internal.h"
+#include "controller/state/command/teams.h"
 
 enum { INDEXES_MAX = 2, TAGS_MAX = 50, TABLES_MAX = 1000, INDEXED_ITEMS_MAX = 100000 };
 
@@ -117,6 +118,11 @@ static void create(struct db *db, const Weir__TableControl *in, struct db_result
                        "This cluster has %d tables, as many as it can: they are for the leases of "
                        "its applications",
                        TABLES_MAX);
+        return;
+    }
+    const struct share_claim claim = {SHARED_TABLES, db_tables_count(db), 1,          TABLES_MAX,
+                                      info.name,     info.tags,           info.n_tags};
+    if (!teams_allow_share(db, claim, result)) {
         return;
     }
     info.created_ms = db_meta(db)->time_ms;

@@ -7,8 +7,12 @@
 
 #include "base/array.h"
 #include "base/cleanup.h"
+#include "base/derived_stream.h"
+#include "base/minmax.h"
 #include "controller/state/command/attributes.h"
 #include "controller/state/db/definition_tags.h"
+#include "controller/state/db/indexes.h"
+#include "proto/schema/cluster_limits.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-"
 
@@ -86,6 +90,11 @@ static Weir__Team merge(const Weir__Team *in, const Weir__Team *former)
     team.stored_bytes = new_quota(in->stored_bytes, former->stored_bytes);
     team.shards = new_quota(in->shards, former->shards);
     team.write_bytes = new_quota(in->write_bytes, former->write_bytes);
+    /* The quotas of a team of release 1.2 were chosen for less. A script that repeats them must not
+     * make the team full. */
+    bool is_chosen = former->name[0] == '\0' || team.stored_bytes != former->stored_bytes ||
+                     team.shards != former->shards || team.write_bytes != former->write_bytes;
+    team.counts_all = former->counts_all || (in->counts_all && is_chosen);
     return team;
 }
 
@@ -214,10 +223,15 @@ struct tally {
 static void add_stream(const struct db_stream *stream, void *context)
 {
     struct tally *tally = context;
-    if (stream->state != DB_STREAM_DELETING &&
-        team_of_row(tally->db, tally->settings, stream) == tally->team) {
-        tally->shards += final_shards(tally->db, stream);
+    AUTO(arena_release) struct arena arena = {0};
+    if (stream->state == DB_STREAM_DELETING) {
+        return;
     }
+    const Weir__Team *team =
+        tally->team->counts_all && stream_is_exchange(stream->name)
+            ? db_owner(tally->db, tally->settings, ARN_STREAM, stream->name, &arena).team
+            : team_of_row(tally->db, tally->settings, stream);
+    tally->shards += team == tally->team ? final_shards(tally->db, stream) : 0;
 }
 
 bool teams_allow_shards(struct db *db, const Weir__ClusterSettings *settings,
@@ -249,7 +263,98 @@ bool teams_allow_growth(struct db *db, const struct db_stream *stream, uint64_t 
     }
     const Weir__Team *team = settings->n_teams == 0 ? NULL : team_of_row(db, settings, stream);
     uint64_t present = team == NULL ? shards : final_shards(db, stream);
-    return shards <= present || teams_allow_shards(db, settings, team, shards - present, result);
+    return shards <= present ||
+           (teams_allow_shards(db, settings, team, shards - present, result) &&
+            teams_allow_share(
+                db,
+                (struct share_claim){.what = SHARED_SHARDS,
+                                     .used = db_shards_in_quota(db, settings->command_version),
+                                     .more = shards - present,
+                                     .limit = cluster_limits(settings).shard_limit,
+                                     .name = stream->name},
+                result));
+}
+
+struct exchanges {
+    struct db *db;
+    const char *application;
+    uint64_t most_shards;
+};
+
+static void note_exchange(const struct db_stream *stream, void *context)
+{
+    struct exchanges *all = context;
+    AUTO(arena_release) struct arena arena = {0};
+    if (stream->state != DB_STREAM_DELETING && stream_is_exchange(stream->name) &&
+        strcmp(db_owner(all->db, NULL, ARN_STREAM, stream->name, &arena).name, all->application) ==
+            0) {
+        all->most_shards = max_u64(all->most_shards, stream->shard_count);
+    }
+}
+
+/* An exchange replaces the application's present one, so only its further shards need room. */
+static bool allow_exchange(struct db *db, const Weir__ClusterSettings *settings,
+                           const Weir__StreamAttributes *attributes, uint64_t shards,
+                           struct db_result *result)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    const struct owner owner = db_owner_of_exchange(db, settings, attributes, &arena);
+    struct exchanges present = {db, owner.name, 0};
+    if (owner.team == NULL || !owner.team->counts_all || owner.team->shards == 0) {
+        return true;
+    }
+    db_stream_each(db, note_exchange, &present);
+    return teams_allow_shards(db, settings, owner.team,
+                              shards - min_u64(shards, present.most_shards), result);
+}
+
+bool teams_allow_stream(struct db *db, const Weir__ClusterSettings *settings, const char *name,
+                        const Weir__StreamAttributes *attributes, uint64_t shards,
+                        struct db_result *result)
+{
+    if (stream_is_exchange(name)) {
+        return allow_exchange(db, settings, attributes, shards, result);
+    }
+    const Weir__Team *team = team_of_stream(settings, name, attributes);
+    if (team == NULL) {
+        return true;
+    }
+    const struct share_claim of_shards = {SHARED_SHARDS,
+                                          db_shards_in_quota(db, settings->command_version),
+                                          shards,
+                                          cluster_limits(settings).shard_limit,
+                                          name,
+                                          attributes->tags,
+                                          attributes->n_tags};
+    return teams_allow_shards(db, settings, team, shards, result) &&
+           teams_allow_share(db, of_shards, result) &&
+           (attributes->mode != WEIR__STREAM_MODE__STREAM_ON_DEMAND ||
+            teams_allow_on_demand(db, settings, name, attributes, result));
+}
+
+/* ---- shares of the cluster's limits ---- */
+
+bool teams_allow_share(struct db *db, struct share_claim claim, struct db_result *result)
+{
+    struct error error;
+    enum status status = db_share_check(db, claim, &error);
+    if (status != STATUS_OK) {
+        command_refuse(result, status, "%s", error.text);
+    }
+    return status == STATUS_OK;
+}
+
+bool teams_allow_on_demand(struct db *db, const Weir__ClusterSettings *settings, const char *name,
+                           const Weir__StreamAttributes *attributes, struct db_result *result)
+{
+    const struct share_claim claim = {SHARED_ON_DEMAND,
+                                      db_streams_on_demand(db),
+                                      1,
+                                      cluster_limits(settings).on_demand_stream_limit,
+                                      name,
+                                      attributes->tags,
+                                      attributes->n_tags};
+    return teams_allow_share(db, claim, result);
 }
 
 /* ---- tags ---- */

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "controller/state/command/internal.h"
-#include "lib/team/team.h"
+#include "controller/state/db/shares.h"
 
 /* Whether the team may have `more` further open shards. It reads all streams if there is a quota. */
 bool teams_allow_shards(struct db *db, const Weir__ClusterSettings *settings,
@@ -12,6 +12,17 @@ bool teams_allow_shards(struct db *db, const Weir__ClusterSettings *settings,
 /* The same for a stream that is to have `shards`. */
 bool teams_allow_growth(struct db *db, const struct db_stream *stream, uint64_t shards,
                         struct db_result *result);
+
+/* All that a new stream needs of its team's quota and shares. */
+bool teams_allow_stream(struct db *db, const Weir__ClusterSettings *settings, const char *name,
+                        const Weir__StreamAttributes *attributes, uint64_t shards,
+                        struct db_result *result);
+
+/* As db_share_check(). */
+bool teams_allow_share(struct db *db, struct share_claim claim, struct db_result *result);
+/* The same for a stream that is to become on-demand. */
+bool teams_allow_on_demand(struct db *db, const Weir__ClusterSettings *settings, const char *name,
+                           const Weir__StreamAttributes *attributes, struct db_result *result);
 
 /* Whether a change of tags may take a resource from one team to another. `stream` is NULL for a
  * queue or topic. */

@@ -112,10 +112,16 @@ static Weir__TopicStream *wanted_stream(struct queue_change *c, Weir__TopicRow *
     wanted->slices = slices != 0 ? slices : wanted->topic != 0 ? wanted->slices : 1;
     wanted->retention_hours = row->settings->archive_days != 0 ? 24 * row->settings->archive_days
                                                                : c->command->topic->retention_hours;
+    /* With a stream of its own, even a short archive has a size that quotas and usage can count. */
+    bool is_counted = command_has_reached(c->db, COMMAND_VERSION_8);
+    bool has_archive = row->settings->archive_days != 0;
     if (wanted->topic != 0 || wanted->retention_hours != present.retention_hours ||
+        (is_counted && has_archive != (present.archive_of != 0)) ||
         strcmp(wanted->key, present.key) != 0 || strcmp(wanted->team, present.team) != 0) {
-        bool is_long = wanted->retention_hours > c->command->topic->retention_hours;
-        wanted->archive_of = wanted->topic == 0 && is_long && has_room_for_archive(c) ? row->id : 0;
+        bool is_apart = (is_counted && has_archive) ||
+                        wanted->retention_hours > c->command->topic->retention_hours;
+        wanted->archive_of =
+            wanted->topic == 0 && is_apart && has_room_for_archive(c) ? row->id : 0;
     }
     return wanted;
 }

@@ -1,6 +1,7 @@
 /* Topics are created, changed and deleted, and forgotten when their messages have expired. */
 #include "controller/state/command/topics.h"
 
+#include "controller/state/command/teams.h"
 #include "proto/schema/topic_settings.h"
 
 enum {
@@ -138,6 +139,19 @@ static bool update(struct queue_change *c, Weir__TopicRow *row, size_t old_bytes
 
 /* ---- actions ---- */
 
+static bool is_topic_within_share(struct queue_change *c, const char *name, bool is_fifo)
+{
+    const struct db_topic_totals *totals = db_topic_totals(c->db);
+    const Weir__TopicControl *in = topic_control(c);
+    const struct share_claim all = {
+        SHARED_TOPICS, totals->topics, 1,         c->command->topic->topics_max,
+        name,          in->tags,       in->n_tags};
+    const struct share_claim fifo = {
+        SHARED_FIFO_TOPICS, totals->fifo_topics, 1, FIFO_TOPICS_MAX, name, in->tags, in->n_tags};
+    return teams_allow_share(c->db, all, c->result) &&
+           (!is_fifo || teams_allow_share(c->db, fifo, c->result));
+}
+
 /* NULL: rejected. */
 static Weir__TopicRow *new_row(struct queue_change *c, char *name)
 {
@@ -156,7 +170,7 @@ static Weir__TopicRow *new_row(struct queue_change *c, char *name)
     } else if (is_fifo && totals->fifo_topics >= FIFO_TOPICS_MAX) {
         command_refuse(c->result, STATUS_LIMIT, "The cluster has its limit of %d FIFO topics.",
                        FIFO_TOPICS_MAX);
-    } else {
+    } else if (is_topic_within_share(c, name, is_fifo)) {
         Weir__TopicRow *row = queue_message(c, &weir__topic_row__descriptor);
         row->id = queue_random_id(c);
         row->name = name;

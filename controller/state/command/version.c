@@ -8,6 +8,7 @@
 #include "base/minmax.h"
 #include "controller/state/command/queues.h"
 #include "lib/archive/row.h"
+#include "lib/usage/usage.h"
 #include "proto/schema/command.pb-c.h"
 #include "proto/schema/command_version.h"
 
@@ -136,6 +137,7 @@ static const struct since {
     {&weir__kafka_topic__descriptor, 2101 /* hash_order */, 8},
     {&weir__cmd_shards_sealed__shard__descriptor, 2100 /* ordinal_end */, 8},
     {&weir__cmd_archive__resumed__descriptor, 2100 /* ordinal_end */, 8},
+    {&weir__cmd_flows__descriptor, 2310 /* fan_out */, 8},
     {&weir__team__descriptor, 7 /* counts_all */, 8},
     {&weir__flow_increment__descriptor, 2310 /* notifications */, 8},
 };
@@ -216,6 +218,10 @@ static uint32_t version_of_kind(const ProtobufCMessage *message)
 {
     if (message->descriptor == &weir__archive_change__descriptor &&
         ((const Weir__ArchiveChange *)message)->kind == ARCHIVE_TRIM) {
+        return COMMAND_VERSION_8;
+    }
+    if (message->descriptor == &weir__usage_row__descriptor &&
+        ((const Weir__UsageRow *)message)->n_amounts > USAGE_FIRST_UNITS) {
         return COMMAND_VERSION_8;
     }
     if (message->descriptor != &weir__rights_row__descriptor) {

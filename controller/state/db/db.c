@@ -359,7 +359,7 @@ static enum status prepare_tables(struct db *db, struct error *error)
         sqlite3_exec(db->sql,
                      "SELECT 1 FROM key_uses, broker_disks, archive_rows, archive_deleted, "
                      "broker_listeners, flow_counts, flow_lanes, flow_minutes, flow_losses, "
-                     "usage_resources, usage_rows, usage_marks, "
+                     "usage_resources, usage_rows, usage_amounts, usage_marks, "
                      "kafka_groups, kafka_members, kafka_offsets, kafka_totals, "
                      "streams INDEXED BY streams_by_state WHERE streams.state = 0 LIMIT 0; "
                      "SELECT 1 " DB_FROM_PASSWORDS " LIMIT 0; "

@@ -107,15 +107,22 @@ static const char *definition_with_id(const struct owner_search *s, const char *
                : NULL;
 }
 
-static const char *application_of_exchange(const struct owner_search *s, const char *stream)
+/* `attributes` may be NULL. */
+static const char *application_in_tags(const struct owner_search *s,
+                                       const Weir__StreamAttributes *attributes)
 {
-    AUTO(free_stream_attributes) Weir__StreamAttributes *a = attributes_by_name(s, stream);
-    for (size_t i = 0; a != NULL && i < a->n_tags; i++) {
-        if (strcmp(a->tags[i]->key, EXCHANGE_OWNER_TAG) == 0) {
-            return definition_with_id(s, a->tags[i]->value);
+    for (size_t i = 0; attributes != NULL && i < attributes->n_tags; i++) {
+        if (strcmp(attributes->tags[i]->key, EXCHANGE_OWNER_TAG) == 0) {
+            return definition_with_id(s, attributes->tags[i]->value);
         }
     }
     return NULL;
+}
+
+static const char *application_of_exchange(const struct owner_search *s, const char *stream)
+{
+    AUTO(free_stream_attributes) Weir__StreamAttributes *attributes = attributes_by_name(s, stream);
+    return application_in_tags(s, attributes);
 }
 
 /* NULL: the stream is no part of an SQL application that exists. */
@@ -267,4 +274,11 @@ struct owner db_owner(struct db *db, const Weir__ClusterSettings *settings, enum
         break;
     }
     return cluster_as_owner;
+}
+
+struct owner db_owner_of_exchange(struct db *db, const Weir__ClusterSettings *settings,
+                                  const Weir__StreamAttributes *attributes, struct arena *arena)
+{
+    const char *name = application_in_tags(&(struct owner_search){db, settings, arena}, attributes);
+    return db_owner(db, settings, ARN_SQL, name, arena);
 }

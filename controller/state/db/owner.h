@@ -31,3 +31,7 @@ struct owner {
  * stream of a reference table, it searches the definitions of all SQL applications. */
 struct owner db_owner(struct db *db, const Weir__ClusterSettings *settings, enum arn_kind kind,
                       const char *name, struct arena *arena);
+
+/* The same for an exchange that is not stored yet. */
+struct owner db_owner_of_exchange(struct db *db, const Weir__ClusterSettings *settings,
+                                  const Weir__StreamAttributes *attributes, struct arena *arena);

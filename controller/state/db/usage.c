@@ -7,7 +7,7 @@
 
 #define USAGE_DAY_MS ((uint64_t)USAGE_DAY_HOURS * USAGE_HOUR_MS)
 #define AMOUNTS(a)   (a)[0], (a)[1], (a)[2], (a)[3], (a)[4], (a)[5], (a)[6], (a)[7], (a)[8]
-static_assert(USAGE_UNITS == 9, "a unit has a column");
+static_assert(USAGE_FIRST_UNITS == 9, "each of these has a column");
 
 enum {
     USAGE_TIDIED_MAX = 1000, /* even at a command every five minutes, all are tidied in a day */
@@ -40,6 +40,15 @@ const char *const db_schema_usage =
     "  converted   INTEGER NOT NULL,\n"
     "  task_ms     INTEGER NOT NULL,\n"
     "  PRIMARY KEY (resource, hours, hour)\n"
+    ") STRICT, WITHOUT ROWID;\n"
+
+    "CREATE TABLE IF NOT EXISTS usage_amounts ( -- of later units, beside a row of usage_rows\n"
+    "  resource INTEGER NOT NULL,\n"
+    "  hours    INTEGER NOT NULL,\n"
+    "  hour     INTEGER NOT NULL,\n"
+    "  unit     INTEGER NOT NULL, -- enum usage_unit\n"
+    "  amount   INTEGER NOT NULL,\n"
+    "  PRIMARY KEY (resource, hours, hour, unit)\n"
     ") STRICT, WITHOUT ROWID;\n"
 
     "CREATE TABLE IF NOT EXISTS usage_marks (\n"
@@ -95,6 +104,23 @@ static uint64_t usage_resource_id(struct db *db, const Weir__UsageRow *row)
     return id;
 }
 
+static void add_amounts(struct db *db, uint64_t id, uint32_t hours, uint32_t hour,
+                        const uint64_t amounts[USAGE_UNITS])
+{
+    DB_RUN(db, DB_USAGE_ADD, id, hours, hour, AMOUNTS(amounts));
+    for (uint32_t unit = USAGE_FIRST_UNITS; unit < USAGE_UNITS; unit++) {
+        if (amounts[unit] != 0) {
+            DB_RUN(db, DB_USAGE_AMOUNT_ADD, id, hours, hour, unit, amounts[unit]);
+        }
+    }
+}
+
+static void expire_amounts(struct db *db, uint64_t id, uint32_t hours, uint32_t first_hour)
+{
+    DB_RUN(db, DB_USAGE_EXPIRE, id, hours, first_hour);
+    DB_RUN(db, DB_USAGE_AMOUNTS_EXPIRE, id, hours, first_hour);
+}
+
 void db_usage_add(struct db *db, const Weir__UsageRow *row)
 {
     uint64_t amounts[USAGE_UNITS], bits = 0;
@@ -104,9 +130,8 @@ void db_usage_add(struct db *db, const Weir__UsageRow *row)
     }
     if (bits != 0) {
         uint64_t id = usage_resource_id(db, row);
-        DB_RUN(db, DB_USAGE_ADD, id, 1, row->hour, AMOUNTS(amounts));
-        DB_RUN(db, DB_USAGE_ADD, id, USAGE_DAY_HOURS, row->hour - row->hour % USAGE_DAY_HOURS,
-               AMOUNTS(amounts));
+        add_amounts(db, id, 1, row->hour, amounts);
+        add_amounts(db, id, USAGE_DAY_HOURS, row->hour - row->hour % USAGE_DAY_HOURS, amounts);
     }
 }
 
@@ -115,8 +140,8 @@ void db_usage_tidy(struct db *db)
     uint64_t now_ms = db->command_ms, today = now_ms / USAGE_DAY_MS, id = 0;
     for (size_t i = 0; i < USAGE_TIDIED_MAX && (id = DB_NUMBER(db, DB_USAGE_UNTIDY, today)) != 0;
          i++) {
-        DB_RUN(db, DB_USAGE_EXPIRE, id, 1, db_usage_first_hour(now_ms));
-        DB_RUN(db, DB_USAGE_EXPIRE, id, USAGE_DAY_HOURS, db_usage_first_day(now_ms));
+        expire_amounts(db, id, 1, db_usage_first_hour(now_ms));
+        expire_amounts(db, id, USAGE_DAY_HOURS, db_usage_first_day(now_ms));
         DB_RUN(db, DB_USAGE_TIDIED, today, id);
         DB_RUN(db, DB_USAGE_RESOURCE_EXPIRE, id);
         if (db_has_changed_rows(db)) {
@@ -147,10 +172,21 @@ static void visit_usage_rows(struct db *db, sqlite3_stmt *rows, db_usage_visit *
 void db_usage_each(struct db *db, uint64_t resource, struct db_usage_range range,
                    db_usage_visit *visit, void *context)
 {
-    if (range.from_hour < range.until_hour) {
-        visit_usage_rows(
-            db, DB_USE(db, DB_USAGE_ROWS, resource, range.hours, range.from_hour, range.until_hour),
-            visit, context);
+    if (range.from_hour >= range.until_hour) {
+        return;
+    }
+    visit_usage_rows(
+        db, DB_USE(db, DB_USAGE_ROWS, resource, range.hours, range.from_hour, range.until_hour),
+        visit, context);
+    sqlite3_stmt *later =
+        DB_USE(db, DB_USAGE_AMOUNTS, resource, range.hours, range.from_hour, range.until_hour);
+    uint64_t amount = 0;
+    for (uint32_t hour = 0, unit = 0; DB_NEXT(db, later, hour, unit, amount);) {
+        uint64_t amounts[USAGE_UNITS] = {0};
+        if (unit < USAGE_UNITS) {
+            amounts[unit] = amount;
+            visit(context, hour, amounts);
+        }
     }
 }
 

@@ -43,9 +43,10 @@ struct db_usage_range {
     uint32_t from_hour, until_hour;
 };
 typedef void db_usage_visit(void *context, uint32_t hour, const uint64_t amounts[USAGE_UNITS]);
+/* An hour can be visited several times, with amounts that add up. */
 void db_usage_each(struct db *db, uint64_t resource, struct db_usage_range range,
                    db_usage_visit *visit, void *context);
-/* Those of a name under any team, newest first. */
+/* Those of a name under any team, newest first, and only with the first units. */
 void db_usage_each_named(struct db *db, const Weir__UsageRow *like, struct db_usage_range range,
                          db_usage_visit *visit, void *context);
 

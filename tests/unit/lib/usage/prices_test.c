@@ -31,6 +31,7 @@ TEST(a_list_may_come_from_an_editor_or_a_spreadsheet)
         "Shard-Hour   1.5e-2\n",
         "\xef\xbb\xbfitem,price,note\r\n\"shard_hour\",\"$0.015\",a note\r\n,,\r\n",
         "sep=;\nItem;Price\nshard_hour;0,015 \x80\n",
+        "shard_hour;0.015;2027 onwards\n",
         "shard_hour,9\nstream.shard_hour,0.015\nqueue.shard_hour,7\n",
     };
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
@@ -48,6 +49,11 @@ TEST(what_could_be_misread_is_refused_with_its_line)
         {"gb_put,1\ngb_put,2\n", "has a price in line 1 already"},
         {"gb_put,0,015\n", "write a decimal point"},
         {"gb_put,\"1,500\"\n", "thousands or decimals"},
+        {"gb_read;2\ngb_put;1.250\n", "line 2: the price of gb_put, \"1.250\", has a point"},
+        {"gb_put;1;1250\n", "another number"},
+        {"gb_put;0,05;0,06 \xe2\x82\xac\n", "another number"},
+        {"gb_put 1 250\n", "another number"},
+        {"gb_put,1,250.50\n", "write a decimal point"},
         {"gb_put,-1\n", "is not a number"},
         {"gb_put,1e999\n", "is not a number"},
         {"gb_put\n", "is not a number"},

@@ -33,6 +33,12 @@ const MEASURES: Measure[] = [
   { key: "delivered_bytes", title: "Delivered", format: bytes },
   { key: "converted_bytes", title: "Converted", format: bytes },
   { key: "task_hours", title: "Task hours", format: decimal },
+  { key: "payload_units", title: "Payload units", format: count },
+  { key: "consumer_shard_hours", title: "Consumer hours", format: decimal },
+  { key: "on_demand_hours", title: "On-demand hours", format: decimal },
+  { key: "notifications", title: "Notifications", format: count },
+  { key: "http_notifications", title: "By HTTP", format: count },
+  { key: "notified_bytes", title: "Notified", format: bytes },
 ];
 
 /** Each request makes the controllers store what they have gathered. */
