@@ -293,6 +293,8 @@ def test_streams_and_topics_count_as_stored_bytes(admin, lake):
     write = writers(admin, lake, name)
     team = Team(admin)
     team.set("--prefix", name, "--stored-bytes", "1GiB")
+    for topic in name, f"{name}.fifo":
+        admin.sns.set_topic_attributes(TopicArn=tenants.arn("sns", topic), AttributeName="ArchivePolicy", AttributeValue='{"MessageRetentionPeriod": 1}')
 
     def stored(kind):
         return team.use()["stored_bytes"][kind] // (100 * KIB)
@@ -300,7 +302,7 @@ def test_streams_and_topics_count_as_stored_bytes(admin, lake):
     write["kinesis"](os.urandom(100 * KIB))
     write["firehose"](os.urandom(100 * KIB))
     wait_for("both streams count", 30, lambda: stored("streams") == 2)
-    for kind in "sns", "fifo topic":  # they existed before the team, and move into its stream
+    for kind in "sns", "fifo topic":
         before = stored("topics")
         wait_for(f"{kind} counts", 30, lambda kind=kind, before=before: stored("topics") > before or not write[kind]("x" * 200 * KIB))
     admin.kinesis.delete_stream(StreamName=name)
