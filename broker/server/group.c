@@ -6,6 +6,7 @@
 #include "broker/cluster/repair/retention.h"
 #include "broker/server/server_internal.h"
 #include "broker/server/traffic.h"
+#include "broker/storage/log/open_segment.h"
 #include "broker/stream/shard/archive.h"
 #include "broker/stream/shard/due.h"
 
@@ -145,6 +146,7 @@ static void check_space(struct group *g)
 void group_housekeep(struct group *g)
 {
     check_space(g);
+    store_close_idle_segments(g->store);
     counts_run(&g->counts);
     health_look(&g->health);
     report_when_out(g);

@@ -94,7 +94,7 @@ static void op_done(struct store *store, struct op *op)
         }
         forget_holes(store, op, op->point.end, UINT64_MAX);
         break;
-    case OP_SEAL: {
+    case OP_INDEX: {
         struct segment_index *index = op->data;
         if (!segment->removed && segment->bytes == op->at) {
             segment_index_release(&segment->index); /* readers take it from its file */
@@ -286,7 +286,7 @@ void log_ops_release(struct store *store)
 {
     for (uint32_t i = 0; i < store->ops.count; i++) {
         struct op *op = op_at(store, i);
-        if (op->type == OP_SEAL) {
+        if (op->type == OP_INDEX) {
             struct segment_index *index = op->data;
             segment_index_release(index);
         }

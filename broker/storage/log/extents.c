@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/minmax.h"
 #include "broker/storage/log/extents_private.h"
 
 static struct extents *self(void *context)
@@ -109,6 +110,10 @@ static enum status refresh(struct extents *x, int fd, struct view *view)
     view->capacity = fresh.capacity;
     view->slots = fresh.slots;
     view->ahead = 0;
+    if (view->bulk_fd >= 0) { /* its file may be gone, and would keep its space */
+        (void)x->under->close(x->under->context, view->bulk_fd);
+        view->bulk_fd = -1;
+    }
     return STATUS_OK;
 }
 
@@ -154,29 +159,86 @@ static uint32_t ahead_end(const struct view *view, uint32_t index)
     return end < view->count ? end : view->count;
 }
 
-/* Other shards' batches lie between those of one, so the kernel does not see what comes next. This
- * goes on into the next bulk files: while one read waits for the disk, all others wait behind it. */
-static void read_ahead(struct extents *x, struct view *view, uint32_t index)
+static void ask_for_extents(struct extents *x, const struct view *view, uint32_t at, uint32_t end)
 {
-    uint32_t end = ahead_end(view, index);
-    view->extents_read++;
-    if (!x->under->is_os || (index + end) / 2 < view->ahead) {
-        return;
-    }
-    uint32_t at = view->ahead > index ? view->ahead : index + 1;
-    view->ahead = end;
-    while (at < view->ahead) {
+    while (at < end) {
         uint64_t serial = view->item[at].extent.serial;
         int fd = bulk_open(x, serial, O_RDONLY);
         if (fd < 0) {
             return;
         }
-        for (; at < view->ahead && view->item[at].extent.serial == serial; at++) {
+        for (; at < end && view->item[at].extent.serial == serial; at++) {
             const struct extent *extent = &view->item[at].extent;
             (void)posix_fadvise(fd, extent->offset, extent->bytes, POSIX_FADV_WILLNEED);
         }
         (void)x->under->close(x->under->context, fd);
     }
+}
+
+/* Other shards' batches lie between those of one, so the kernel does not see what comes next. This
+ * goes on into the next bulk files. */
+static void read_ahead(struct extents *x, struct view *view, uint32_t index)
+{
+    uint32_t end = ahead_end(view, index);
+    view->extents_read += view->extents_read < view->count ? 1 : 0;
+    if (!x->under->is_os || (index + end) / 2 < view->ahead) {
+        return;
+    }
+    ask_for_extents(x, view, view->ahead > index ? view->ahead : index + 1, end);
+    view->ahead = end;
+}
+
+/* The kernel shortens a request to the disk's read-ahead size, so a long range takes several. */
+static void ask_for_range(int fd, uint64_t from, uint64_t to)
+{
+    enum { STEP_BYTES = 256 * 1024 };
+    for (; from < to; from += STEP_BYTES) {
+        (void)posix_fadvise(fd, (off_t)from, (off_t)min_u64(to - from, STEP_BYTES),
+                            POSIX_FADV_WILLNEED);
+    }
+}
+
+void extents_ask_ahead(struct extents *x, int fd, uint64_t from, uint64_t to)
+{
+    if (!x->under->is_os) {
+        return;
+    }
+    const struct view *view = view_of(x, fd);
+    if (view != NULL) {
+        uint32_t first = view_find(view, from), end = first;
+        for (; end < view->count && view->item[end].extent.at < to; end++) {
+            const struct extent *extent = &view->item[end].extent;
+            ask_for_range(fd, from, extent->at);
+            from = extent->at + extent->bytes;
+        }
+        ask_for_extents(x, view, first, end);
+    }
+    ask_for_range(fd, from, to);
+}
+
+uint64_t extents_asked_to(struct extents *x, int fd)
+{
+    const struct view *view = view_of(x, fd);
+    if (view == NULL || view->ahead == 0) {
+        return 0;
+    }
+    const struct extent *last = &view->item[view->ahead - 1].extent;
+    return last->at + last->bytes;
+}
+
+void extents_read_on(struct extents *x, int fd, uint64_t asked_to)
+{
+    struct view *view = view_of(x, fd);
+    if (view != NULL) {
+        view->ahead = view_find(view, asked_to);
+        view->extents_read = asked_to > 0 ? view->extents_read : 0;
+    }
+}
+
+size_t extents_memory(struct extents *x, int fd)
+{
+    const struct view *view = view_of(x, fd);
+    return view == NULL ? 0 : sizeof(*view) + view->capacity * sizeof(*view->item);
 }
 
 void extents_read_no_further(struct extents *x, int fd)
@@ -487,10 +549,44 @@ bool extents_in_use(const struct extents *x)
     return atomic_load(&x->in_use);
 }
 
-enum status extents_refer(struct extents *x, int fd, const char *path, const struct extent *extent,
-                          uint64_t end, bool *out_made)
+/* How many of the first extents the list has already, from an attempt that failed later. */
+static uint32_t count_listed(const struct view *view, const struct extent *extent, uint32_t count)
 {
-    CHECK(end >= extent->at + extent->bytes);
+    uint32_t first = view_find(view, extent->at), same = 0;
+    for (; same < count && first + same < view->count; same++) {
+        const struct extent *listed = &view->item[first + same].extent;
+        if (listed->at != extent[same].at || listed->serial != extent[same].serial ||
+            listed->offset != extent[same].offset) {
+            break;
+        }
+    }
+    return same;
+}
+
+/* Adds the number of those that are listed to *inout_count. */
+static enum status list_extents(struct extents *x, struct view *view, const struct extent *extent,
+                                uint32_t count, uint32_t *inout_count, bool *out_made)
+{
+    uint32_t counted = 0, before = view->count;
+    enum status status = STATUS_OK;
+    while (counted < count && (status = bulk_add(x, &extent[counted])) == STATUS_OK) {
+        counted++;
+    }
+    if (status == STATUS_OK && count > 0) {
+        status = view_add(x->under, view, extent, count, out_made);
+    }
+    for (uint32_t i = view->count - before; i < counted; i++) {
+        bulk_drop(x, &(struct view_item){.extent = extent[i]}, 1);
+    }
+    *inout_count += view->count - before;
+    return status;
+}
+
+enum status extents_refer(struct extents *x, int fd, const char *path, const struct extent *extent,
+                          uint32_t count, uint32_t *out_count, bool *out_made)
+{
+    CHECK(count > 0 && count <= EXTENTS_AT_ONCE);
+    *out_count = 0;
     *out_made = false;
     struct view *view = view_of(x, fd);
     enum status status = view != NULL ? refresh(x, fd, view) : attach(x, fd, path, &view);
@@ -498,24 +594,17 @@ enum status extents_refer(struct extents *x, int fd, const char *path, const str
         return status;
     }
     CHECK(view != NULL);
-    uint32_t index = view_find(view, extent->at);
-    bool same = index < view->count && view->item[index].extent.at == extent->at &&
-                view->item[index].extent.serial == extent->serial &&
-                view->item[index].extent.offset == extent->offset;
-    status = forget_from(x, view, same ? extent->at + extent->bytes : extent->at);
+    uint32_t same = count_listed(view, extent, count);
+    uint64_t end = extent[count - 1].at + extent[count - 1].bytes;
+    status = forget_from(x, view, same < count ? extent[same].at : end);
     int64_t size = x->under->size(x->under->context, fd);
-    if (status == STATUS_OK && size >= 0 && (uint64_t)size < extent->at + extent->bytes) {
+    if (status == STATUS_OK && size >= 0 && (uint64_t)size < end) {
         size = x->under->resize(x->under->context, fd, end);
     }
     status = status == STATUS_OK ? disk_status(size) : status;
-    if (status != STATUS_OK || same) {
+    if (status != STATUS_OK) {
         return status;
     }
-    status = bulk_add(x, extent);
-    if (status == STATUS_OK) {
-        status = view_add(x->under, view, extent, out_made);
-        struct view_item item = {.extent = *extent};
-        bulk_drop(x, &item, status == STATUS_OK ? 0 : 1);
-    }
-    return status;
+    *out_count = same;
+    return list_extents(x, view, extent + same, count - same, out_count, out_made);
 }

@@ -56,15 +56,25 @@ NODISCARD enum status extents_peek(struct extents *x, uint64_t shard, uint64_t b
 bool extents_in_use(const struct extents *x);
 /* Reads of the open segment `fd` ask for no batches ahead. */
 void extents_read_no_further(struct extents *x, int fd);
+/* Up to which byte of the open segment `fd` reads have asked for batches ahead. */
+uint64_t extents_asked_to(struct extents *x, int fd);
+/* The next reads of `fd` are those of a reader that has asked up to there; 0: of a new one. */
+void extents_read_on(struct extents *x, int fd, uint64_t asked_to);
+/* Has the disk fetch the bytes [from, to) of the open segment into the page cache, and does not wait. */
+void extents_ask_ahead(struct extents *x, int fd, uint64_t from, uint64_t to);
+/* The bytes of memory that the open segment holds. */
+size_t extents_memory(struct extents *x, int fd);
 /* Makes DIR/bulk. Afterwards extents_refer() may be called. */
 NODISCARD enum status extents_begin(struct extents *x);
 
-/* The segment `path`, open as `fd`, has these bytes there. In the order of `at`; the same again
- * changes nothing, and what was there or behind it is forgotten. The file grows to `end`, where the
- * extents end that follow at once: growing costs more than referring. *out_made: the directory has
+/* The segment `path`, open as `fd`, has these `count` extents, each of which begins where the one
+ * before it ends. In the order of `at`; the same again changes nothing, and what was there or behind
+ * them is forgotten. *out_count: so many were taken, also after an error. *out_made: the directory has
  * a new name. */
+enum { EXTENTS_AT_ONCE = 128 }; /* at most */
 NODISCARD enum status extents_refer(struct extents *x, int fd, const char *path,
-                                    const struct extent *extent, uint64_t end, bool *out_made);
+                                    const struct extent *extent, uint32_t count,
+                                    uint32_t *out_count, bool *out_made);
 
 /* Where compaction looks for extents: a segment is about to refer to that file; it is gone; the
  * shard's directory is. The writer thread. NO_MEMORY. */

@@ -120,9 +120,9 @@ NODISCARD enum status view_read_file(const struct disk *disk, const char *path, 
 void view_release(const struct disk *disk, struct view *view);
 /* The first extent that ends behind `at`, or view->count. */
 uint32_t view_find(const struct view *view, uint64_t at);
-/* Behind all others. */
+/* Behind all others, with one write. After an error the view has those that the file has. */
 NODISCARD enum status view_add(const struct disk *disk, struct view *view,
-                               const struct extent *extent, bool *out_made);
+                               const struct extent *extent, uint32_t count, bool *out_made);
 /* The file ends with the `count`-th extent. */
 NODISCARD enum status view_cut(const struct disk *disk, struct view *view, uint32_t count);
 /* An extent has only its first `bytes`, perhaps none. */

@@ -83,8 +83,7 @@ enum status log_locate_end(struct shard_log *log, uint64_t end, struct located *
         *out = (struct located){0};
         return STATUS_OK;
     }
-    uint32_t number;
-    const struct segment *segment = log_segment_holding(log, end - 1, &number);
+    const struct segment *segment = log_segment_holding(log, end - 1, NULL);
     if (segment == NULL) {
         return log->segment_count > 0 && log->segment[0]->base == end
                    ? locate_start(log, log->segment[0], out)
@@ -94,11 +93,11 @@ enum status log_locate_end(struct shard_log *log, uint64_t end, struct located *
     const struct index_entry *entry = segment_index_by_offset(&segment->index, end - 1);
     if (entry != NULL) {
         start = entry->at;
-    } else if (number + 1 < log->segment_count) {
+    } else if (segment->index.from > 0) {
         char path[STORE_PATH_BYTES];
         log_path_segment(path, log->store->dir, segment->shard, segment->base, "index");
         struct segment_index index = {0};
-        if (segment_index_read(log->store->disk, path, segment->base, segment->bytes, &index) ==
+        if (segment_index_read_part(log->store->disk, path, segment->base, segment->written, &index) ==
             STATUS_OK) {
             entry = segment_index_by_offset(&index, end - 1);
             start = entry != NULL ? entry->at : 0;

@@ -119,7 +119,7 @@ static enum status segment_remove(struct recovery *recovery, struct shard_log *l
     return status;
 }
 
-/* The last segment grows again, perhaps to the size that an old index is for. */
+/* The last segment grows again with other batches, perhaps to the size that an old index is for. */
 static enum status index_remove(struct recovery *recovery, const struct segment *segment)
 {
     const struct disk *disk = recovery->store->disk;
@@ -151,6 +151,7 @@ static enum status segment_shorten(struct recovery *recovery, struct segment *se
     (void)disk->close(disk->context, fd);
     recovery->changed = true;
     segment->bytes = segment->written = bytes;
+    segment_index_cut(&segment->index, bytes);
     return disk_status(result);
 }
 
@@ -181,7 +182,8 @@ static enum status cut_files(struct recovery *recovery, struct shard_log *log,
         struct segment *segment = log->segment[log->segment_count - 1];
         if (end->point.end > 0 && segment->base == end->segment_base) {
             segment->end = end->point.end;
-            status = index_remove(recovery, segment);
+            const struct recovering *r = log->recovering;
+            status = r->truncated || r->damaged ? index_remove(recovery, segment) : STATUS_OK;
             return status == STATUS_OK ? segment_shorten(recovery, segment, end->segment_bytes)
                                        : status;
         }

@@ -225,6 +225,9 @@ void patch_written(struct patch_job *job, enum status status)
     list_remove(&job->on.link);
     struct segment *segment =
         log == NULL ? NULL : log_segment_holding(log, job->patch->segment, NULL);
+    if (segment != NULL) {
+        open_segment_forget(segment); /* its file, its extents and its batches may be others now */
+    }
     if (status == STATUS_OK && segment != NULL && segment->base == job->patch->segment) {
         note_written(job, segment);
     }

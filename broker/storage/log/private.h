@@ -11,6 +11,7 @@
 #include "base/ring.h"
 #include "broker/storage/log/extents.h"
 #include "broker/storage/log/log.h"
+#include "broker/storage/log/open_segment.h"
 #include "broker/storage/log/removal.h"
 #include "broker/storage/log/segment.h"
 #include "broker/storage/log/worker.h"
@@ -32,6 +33,7 @@ struct segment {
     uint64_t written;      /* bytes of the file that hold what the log says */
     uint64_t cut_lsn;      /* of the newest OP_CUT in the queue; 0 none */
     struct segment_index index;
+    struct open_segment *open; /* for readers; NULL: it is not */
     uint32_t refs; /* operations in the queue */
     bool removed;  /* off its log; freed with the last operation */
     uint8_t *hash; /* of a whole one, once somebody said so; NULL */
@@ -131,7 +133,7 @@ enum op_type {
     OP_CUT,       /* the segment ends at `at` */
     OP_UNLINK,    /* the segment and what belongs to it goes */
     OP_PATCH,     /* `data` (struct patch_job) is written over damage at `at`, and synced */
-    OP_SEAL,      /* the segment is full: write its index (`data`: struct segment_index) */
+    OP_INDEX,     /* write the index (`data`: struct segment_index) of the segment up to `at` */
     OP_PRODUCERS, /* `data`: the table, `at`: how many bytes */
     OP_CLOSE,     /* its directory goes: forget it */
     OP_REMOVE,    /* the directory of `shard` goes */
@@ -243,12 +245,15 @@ struct store {
     bool room_wanted; /* somebody was told BUSY: what waits for more to write with it holds the ring
                        */
 
-    struct disk_worker writer, syncer, reader;
+    struct disk_worker writer, syncer;
+    struct disk_worker reader;        /* checks, and other small jobs */
+    struct disk_worker shard_readers; /* reads and seeks, keyed by shard */
+    struct open_segments open_segments;
     struct dirty dirty;    /* the writer thread's, with what follows */
     uint64_t direct_bytes; /* see struct store_options; 0 too where the filesystem refuses it */
     uint8_t *staging;      /* NULL: not needed yet */
 
-    struct list reads;   /* on the reader thread, or finished and not delivered */
+    struct list reads;   /* on `shard_readers`, or finished and not delivered */
     struct list damaged; /* that wait for a repair */
     struct list checks;  /* struct check_log: on the reader thread */
     struct store_repairer repairer;
@@ -267,6 +272,9 @@ static inline bool store_is_full(const struct store *store)
 {
     return store->full || store->stalled == STATUS_DISK_FULL;
 }
+
+/* run.c: whether a descriptor that was just opened may stay so, although it is only a help. */
+bool store_can_spare_descriptor(int fd);
 
 /* shards.c */
 struct shard_log *shard_map_get(const struct idmap *map, uint64_t shard);

@@ -40,6 +40,7 @@ enum status store_poll(struct store *store, uint64_t *out_synced)
     disk_worker_reap(&store->syncer);
     disk_worker_reap(&store->writer);
     disk_worker_reap(&store->reader);
+    disk_worker_reap(&store->shard_readers);
     log_apply_advance(store, false);
     *out_synced = journal_synced_lsn(store->journal);
     return store->out;
@@ -57,12 +58,17 @@ void store_submit_read(struct store *store, struct task *task)
     disk_worker_submit(&store->reader, task);
 }
 
+/* It is the lowest free number, so all below it are in use. */
+bool store_can_spare_descriptor(int fd)
+{
+    struct rlimit limit;
+    return getrlimit(RLIMIT_NOFILE, &limit) != 0 || (rlim_t)fd < limit.rlim_cur / 4;
+}
+
 int store_open_scratch(const struct store *store)
 {
     int fd = store->disk->open(store->disk->context, store->dir, O_TMPFILE | O_RDWR);
-    struct rlimit limit;
-    /* It is the lowest free number, so all below it are in use. */
-    if (fd >= 0 && getrlimit(RLIMIT_NOFILE, &limit) == 0 && (rlim_t)fd >= limit.rlim_cur / 4) {
+    if (fd >= 0 && !store_can_spare_descriptor(fd)) {
         (void)store->disk->close(store->disk->context, fd);
         return -EMFILE;
     }

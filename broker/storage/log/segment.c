@@ -108,6 +108,33 @@ void segment_index_release(struct segment_index *index)
     *index = (struct segment_index){0};
 }
 
+enum status segment_index_copy(const struct segment_index *index, struct segment_index *out)
+{
+    struct segment_index copy = {0};
+    enum status status = segment_index_prepend(&copy, index);
+    copy.from = index->from;
+    *out = copy;
+    return status;
+}
+
+enum status segment_index_prepend(struct segment_index *index, const struct segment_index *front)
+{
+    uint64_t own_from = index->count > 0 ? index->entry[0].at : UINT64_MAX;
+    ARRAY_SEARCH(uint32_t, count, front->count, front->entry[count].at < own_from);
+    if (count > 0) {
+        struct index_entry *entry = realloc(index->entry, (count + index->count) * sizeof(*entry));
+        if (entry == NULL) {
+            return STATUS_NO_MEMORY;
+        }
+        memmove(entry + count, entry, index->count * sizeof(*entry));
+        memcpy(entry, front->entry, count * sizeof(*entry));
+        index->entry = entry;
+        index->count = index->capacity = count + index->count;
+    }
+    index->from = 0;
+    return STATUS_OK;
+}
+
 const struct index_entry *segment_index_by_offset(const struct segment_index *index,
                                                   uint64_t offset)
 {
@@ -161,23 +188,26 @@ enum status segment_index_write(const struct disk *disk, const char *path, uint6
         }
     }
     put_u32(file + 4, crc32c(0, file + 8, size - 8));
-    int fd = disk->open(disk->context, path, O_WRONLY | O_CREAT | O_TRUNC);
+    /* Without O_TRUNC, after which ext4 and XFS write the file out as soon as it is closed. */
+    int fd = disk->open(disk->context, path, O_WRONLY | O_CREAT);
     if (fd < 0) {
         return disk_status(fd);
     }
     enum status status = disk_write_all(disk, fd, file, size, 0);
+    if (status == STATUS_OK && disk->size(disk->context, fd) > (int64_t)size) {
+        status = disk_status(disk->resize(disk->context, fd, size));
+    }
     (void)disk->close(disk->context, fd); /* not synced: a bad index is rebuilt */
     return status;
 }
 
-static enum status index_decode(const uint8_t *file, size_t size, uint64_t base, uint64_t bytes,
-                                struct segment_index *out)
+static enum status index_decode(const uint8_t *file, size_t size, uint64_t base,
+                                struct segment_index *out, uint64_t *out_bytes)
 {
     uint32_t format = get_u32(file + 8), count = get_u32(file + 12);
     if (get_u32(file) != INDEX_MAGIC || format < OLDEST_INDEX || format > FORMAT_INDEX ||
         size != INDEX_HEADER_BYTES + count * entry_bytes(format) ||
-        get_u32(file + 4) != crc32c(0, file + 8, size - 8) || get_u64(file + 16) != base ||
-        get_u64(file + 24) != bytes) {
+        get_u32(file + 4) != crc32c(0, file + 8, size - 8) || get_u64(file + 16) != base) {
         return STATUS_CORRUPT;
     }
     struct index_entry *entry = calloc(count > 0 ? count : 1, sizeof(*entry));
@@ -194,11 +224,12 @@ static enum status index_decode(const uint8_t *file, size_t size, uint64_t base,
         }
     }
     *out = (struct segment_index){.entry = entry, .count = count, .capacity = count};
+    *out_bytes = get_u64(file + 24);
     return STATUS_OK;
 }
 
-enum status segment_index_read(const struct disk *disk, const char *path, uint64_t base,
-                               uint64_t bytes, struct segment_index *out)
+static enum status index_load(const struct disk *disk, const char *path, uint64_t base,
+                              struct segment_index *out, uint64_t *out_bytes)
 {
     int fd = disk->open(disk->context, path, O_RDONLY);
     if (fd < 0) {
@@ -219,7 +250,30 @@ enum status segment_index_read(const struct disk *disk, const char *path, uint64
     if (status != STATUS_OK) {
         return status;
     }
-    return got == (size_t)size ? index_decode(file, got, base, bytes, out) : STATUS_CORRUPT;
+    return got == (size_t)size ? index_decode(file, got, base, out, out_bytes) : STATUS_CORRUPT;
+}
+
+enum status segment_index_read(const struct disk *disk, const char *path, uint64_t base,
+                               uint64_t bytes, struct segment_index *out)
+{
+    uint64_t covered = 0;
+    enum status status = index_load(disk, path, base, out, &covered);
+    if (status == STATUS_OK && covered != bytes) {
+        segment_index_release(out);
+        return STATUS_CORRUPT;
+    }
+    return status;
+}
+
+enum status segment_index_read_part(const struct disk *disk, const char *path, uint64_t base,
+                                    uint64_t bytes, struct segment_index *out)
+{
+    uint64_t covered = 0;
+    enum status status = index_load(disk, path, base, out, &covered);
+    if (status == STATUS_OK) {
+        segment_index_cut(out, bytes);
+    }
+    return status;
 }
 
 enum status segment_scan_open(struct segment_scan *s, const struct disk *disk, const char *path,
@@ -322,10 +376,28 @@ enum status segment_scan_next(struct segment_scan *s, struct batch_header *out,
     return STATUS_OK;
 }
 
-enum status segment_index_build(const struct disk *disk, const char *path, uint64_t shard,
-                                uint64_t bytes, struct segment_index *out)
+/* Moves the scan behind the batch of the index's last entry. False: that batch is not there, so the
+ * index is of what the segment held before it was cut. */
+static bool pass_indexed(struct segment_scan *scan, const struct segment_index *index)
 {
+    if (index->count == 0) {
+        return false;
+    }
+    const struct index_entry *last = &index->entry[index->count - 1];
+    struct batch_header h;
+    struct bytes batch;
+    scan->at = last->at;
+    return segment_scan_next(scan, &h, &batch) == STATUS_OK && h.base_offset == last->offset &&
+           h.append_ms == last->ms && h.ordinal_end == last->ordinal_end &&
+           h.created_max_ms == last->created_max_ms;
+}
+
+enum status segment_index_build(const struct disk *disk, const char *dir, uint64_t shard,
+                                uint64_t base, uint64_t bytes, struct segment_index *out)
+{
+    char path[STORE_PATH_BYTES];
     struct segment_scan scan = {0};
+    log_path_segment(path, dir, shard, base, "log");
     enum status status = segment_scan_open(&scan, disk, path, shard);
     if (status != STATUS_OK) {
         return status;
@@ -333,6 +405,13 @@ enum status segment_index_build(const struct disk *disk, const char *path, uint6
     scan.payloads = false;
     scan.limit = scan.limit < bytes ? scan.limit : bytes;
     struct segment_index index = {0};
+    log_path_segment(path, dir, shard, base, "index");
+    if (segment_index_read_part(disk, path, base, bytes, &index) != STATUS_OK ||
+        !pass_indexed(&scan, &index)) {
+        segment_index_release(&index);
+        scan.at = 0;
+        scan.has_point = false;
+    }
     for (;;) {
         uint64_t at = scan.at;
         struct batch_header h;

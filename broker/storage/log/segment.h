@@ -49,6 +49,11 @@ NODISCARD enum status segment_index_reserve(struct segment_index *index);
 void segment_index_note(struct segment_index *index, struct index_entry entry);
 void segment_index_cut(struct segment_index *index, uint64_t at);
 void segment_index_release(struct segment_index *index);
+NODISCARD enum status segment_index_copy(const struct segment_index *index,
+                                         struct segment_index *out);
+/* Adds `front`, the index of all that lies before index->from, which is 0 afterwards. */
+NODISCARD enum status segment_index_prepend(struct segment_index *index,
+                                            const struct segment_index *front);
 /* The last entry with offset <= `offset`, or with a key below `value`; NULL: none. */
 const struct index_entry *segment_index_by_offset(const struct segment_index *index,
                                                   uint64_t offset);
@@ -57,17 +62,24 @@ const struct index_entry *segment_index_by_key(const struct segment_index *index
 
 /* OFFSET.index:
  *   0 u32 magic "WIDX"  4 u32 crc over the rest  8 u32 format  12 u32 entries
- *  16 u64 base  24 u64 bytes of the segment  32 entries: u64 offset, u64 ms, u64 at
+ *  16 u64 base  24 u64 bytes that it covers  32 entries: u64 offset, u64 ms, u64 at
  * Format 2, which only segments with ordinals get, adds u64 ordinal_end, u64 created_max_ms to each. */
 NODISCARD enum status segment_index_write(const struct disk *disk, const char *path, uint64_t base,
                                           uint64_t bytes, const struct segment_index *index);
-/* CORRUPT, NOT_FOUND: scan the segment instead. */
+/* CORRUPT, NOT_FOUND: scan the segment instead. A file that covers other bytes is CORRUPT. */
 NODISCARD enum status segment_index_read(const struct disk *disk, const char *path, uint64_t base,
                                          uint64_t bytes, struct segment_index *out);
 
-/* From the first `bytes` of the segment itself. */
-NODISCARD enum status segment_index_build(const struct disk *disk, const char *path, uint64_t shard,
-                                          uint64_t bytes, struct segment_index *out);
+/* The same for a file that may cover more or less than the first `bytes`, as that of a growing segment
+ * does. The caller checks the entry that it uses against the segment. */
+NODISCARD enum status segment_index_read_part(const struct disk *disk, const char *path,
+                                              uint64_t base, uint64_t bytes,
+                                              struct segment_index *out);
+
+/* The index of the first `bytes` of a segment in the data directory `dir`: what its index file has of
+ * them, and the rest from the batches' headers. CORRUPT, NOT_FOUND, IO, NO_MEMORY. */
+NODISCARD enum status segment_index_build(const struct disk *disk, const char *dir, uint64_t shard,
+                                          uint64_t base, uint64_t bytes, struct segment_index *out);
 
 /* Walks over the batches of one segment file, from `at` to `limit`. */
 struct segment_scan {

@@ -83,25 +83,24 @@ bool log_segment_is_full(const struct store *store, const struct segment *segmen
     return segment->bytes > 0 && segment->bytes + bytes > store->options.segment_bytes;
 }
 
-/* The index of a full segment, for the writer thread; its file is written behind the last batch. */
-static enum status seal_prepare(const struct segment *segment, struct op *out)
+/* A segment's index is also written while it grows, so that a start, even after a crash, leaves only
+ * the headers behind the last of these steps to be read again. */
+static bool index_is_due(const struct store *store, const struct segment *segment, uint64_t bytes)
+{
+    enum { STEPS = 16, STEP_BYTES_MIN = 1024 * 1024 };
+    uint64_t step = max_u64(store->options.segment_bytes / STEPS, STEP_BYTES_MIN);
+    return segment->bytes > 0 && segment->bytes / step != (segment->bytes + bytes) / step;
+}
+
+/* The index of a segment, for the writer thread; its file is written behind the last batch. */
+static enum status index_prepare(const struct segment *segment, struct op *out)
 {
     struct segment_index *index = calloc(1, sizeof(*index));
-    if (index == NULL) {
+    if (index == NULL || segment_index_copy(&segment->index, index) != STATUS_OK) {
+        free(index);
         return STATUS_NO_MEMORY;
     }
-    *index = (struct segment_index){.count = segment->index.count,
-                                    .capacity = segment->index.count,
-                                    .from = segment->index.from};
-    if (index->count > 0) {
-        index->entry = malloc(index->count * sizeof(*index->entry));
-        if (index->entry == NULL) {
-            free(index);
-            return STATUS_NO_MEMORY;
-        }
-        memcpy(index->entry, segment->index.entry, index->count * sizeof(*index->entry));
-    }
-    *out = (struct op){.type = OP_SEAL, .at = segment->bytes, .data = index};
+    *out = (struct op){.type = OP_INDEX, .at = segment->bytes, .data = index};
     return STATUS_OK;
 }
 
@@ -109,8 +108,8 @@ static enum status seal_prepare(const struct segment *segment, struct op *out)
 struct append_plan {
     struct segment *segment; /* that takes the batch */
     bool rolled;
-    bool seals;
-    struct op seal;
+    bool writes_index;
+    struct op index;
 };
 
 static void plan_release(struct append_plan *plan)
@@ -118,8 +117,8 @@ static void plan_release(struct append_plan *plan)
     if (plan->rolled) {
         log_segment_free(plan->segment);
     }
-    if (plan->seals) {
-        struct segment_index *index = plan->seal.data;
+    if (plan->writes_index) {
+        struct segment_index *index = plan->index.data;
         segment_index_release(index);
         free(index);
     }
@@ -139,9 +138,10 @@ static enum status plan_append(struct shard_log *log, const struct batch_header 
     if (status == STATUS_OK) {
         status = log_history_reserve(log);
     }
-    if (status == STATUS_OK && full) {
-        status = seal_prepare(plan.segment, &plan.seal);
-        plan.seals = status == STATUS_OK;
+    if (status == STATUS_OK && plan.segment != NULL &&
+        (full || index_is_due(log->store, plan.segment, batch_bytes(h)))) {
+        status = index_prepare(plan.segment, &plan.index);
+        plan.writes_index = status == STATUS_OK;
     }
     if (status == STATUS_OK && (full || plan.segment == NULL)) {
         status = log_segment_reserve(log);
@@ -166,12 +166,12 @@ static void append_commit(struct shard_log *log, const struct batch_header *h,
 {
     struct store *store = log->store;
     struct segment *segment = plan->segment;
-    if (plan->seals) {
-        plan->seal.lsn = span->lsn;
-        plan->seal.position = span->position;
-        plan->seal.shard = log->journal.id;
-        plan->seal.segment = last_segment(log);
-        log_ops_push(store, &plan->seal);
+    if (plan->writes_index) {
+        plan->index.lsn = span->lsn;
+        plan->index.position = span->position;
+        plan->index.shard = log->journal.id;
+        plan->index.segment = last_segment(log);
+        log_ops_push(store, &plan->index);
     }
     if (plan->rolled) {
         log->segment[log->segment_count++] = segment;
@@ -407,6 +407,7 @@ static void cut_segments(struct shard_log *log, const struct located *cut,
                 segment->written =
                     segment->written < segment->bytes ? segment->written : segment->bytes;
                 segment_index_cut(&segment->index, segment->bytes);
+                open_segment_forget(segment);
             }
             return;
         }

@@ -233,6 +233,7 @@ void log_segment_free(struct segment *segment)
 void log_segment_drop(struct segment *segment)
 {
     segment->removed = true;
+    open_segment_forget(segment);
     if (segment->refs == 0) {
         log_segment_free(segment);
     }

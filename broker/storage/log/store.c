@@ -18,7 +18,7 @@
 #include "broker/storage/log/recover.h"
 
 enum { DIR_BYTES_MAX = 200, RESERVE_PART = 50 };
-/* Every read opens its segment's list of extents, which would be too long in a larger one. */
+/* A reader holds its segment's list of extents, which would be too long in a larger one. */
 enum { SMALL_EXTENTS_SEGMENT_MAX = 256 * 1024 * 1024 };
 #define RESERVE_BYTES ((uint64_t)4 * 1024 * 1024 * 1024)
 
@@ -335,6 +335,7 @@ enum status store_new(const struct store_options *options, struct store **out, s
     list_init(&store->reads);
     list_init(&store->damaged);
     list_init(&store->checks);
+    list_init(&store->open_segments.idle);
     store->journal_options = (struct journal_options){
         .disk = disk,
         .dir = store->journal_dir,
@@ -368,6 +369,9 @@ static enum status open_threads(struct store *store, struct error *error)
     }
     if (status == STATUS_OK) {
         status = disk_worker_open(&store->reader, store->event_fd);
+    }
+    if (status == STATUS_OK) {
+        status = disk_worker_open_keyed(&store->shard_readers, store->event_fd);
     }
     return status == STATUS_OK ? STATUS_OK : error_set(error, status, "cannot start a thread");
 }
@@ -465,6 +469,7 @@ void store_free(struct store *store)
     disk_worker_close(&store->writer);
     disk_worker_close(&store->syncer);
     disk_worker_close(&store->reader);
+    disk_worker_close(&store->shard_readers);
     store_dirty_close(store);
     unsynced_close(store, &store->sync.unsynced);
     journal_close(store->journal); /* before the shards: it may write their state */
@@ -497,6 +502,8 @@ void store_close(struct store *store)
     status_ignore(store_sync(store, true), "what could not be written is in the journal, or lost");
     store->closing = true;
     log_reads_cancel(store, NULL);
+    disk_worker_close(&store->shard_readers);
+    disk_worker_reap(&store->shard_readers);
     disk_worker_close(&store->reader);
     disk_worker_reap(&store->reader);
     disk_worker_close(&store->writer);

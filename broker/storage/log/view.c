@@ -1,4 +1,5 @@
 /* The list of a segment's extents, as its file has it: extents.h. */
+#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -135,21 +136,29 @@ static enum status file_open(const struct disk *disk, struct view *view, bool *o
 }
 
 enum status view_add(const struct disk *disk, struct view *view, const struct extent *extent,
-                     bool *out_made)
+                     uint32_t count, bool *out_made)
 {
-    uint8_t slot[EXTENT_SLOT_BYTES];
-    if (!ARRAY_ROOM(view->item, view->count, view->capacity)) {
-        return STATUS_NO_MEMORY;
+    uint8_t slots[EXTENTS_AT_ONCE * EXTENT_SLOT_BYTES];
+    CHECK(count <= EXTENTS_AT_ONCE);
+    for (uint32_t i = 0; i < count; i++) {
+        if (!ARRAY_ROOM(view->item, view->count + i, view->capacity)) {
+            return STATUS_NO_MEMORY;
+        }
+        extent_encode(&extent[i], slots + i * (size_t)EXTENT_SLOT_BYTES);
     }
     enum status status = file_open(disk, view, out_made);
-    if (status == STATUS_OK) {
-        extent_encode(extent, slot);
+    /* Not disk_write_all(): a full disk may take some of the slots, and those count. */
+    size_t size = count * (size_t)EXTENT_SLOT_BYTES, written = 0;
+    while (status == STATUS_OK && written < size) {
+        const struct iovec rest = disk_iovec(slots + written, size - written);
         view->changed = true;
-        status = disk_write_all(disk, view->fd, slot, sizeof(slot),
-                                view->slots * (uint64_t)EXTENT_SLOT_BYTES);
+        ssize_t put = disk->write(disk->context, view->fd, &rest, 1,
+                                  view->slots * (uint64_t)EXTENT_SLOT_BYTES + written);
+        written += put > 0 ? (size_t)put : 0;
+        status = put == 0 ? STATUS_IO : put == -EINTR ? STATUS_OK : disk_status(put);
     }
-    if (status == STATUS_OK) {
-        view->item[view->count++] = (struct view_item){.extent = *extent, .slot = view->slots++};
+    for (size_t i = 0; i < written / EXTENT_SLOT_BYTES; i++) {
+        view->item[view->count++] = (struct view_item){.extent = extent[i], .slot = view->slots++};
     }
     return status;
 }

@@ -159,36 +159,38 @@ static enum status begin_bulk(struct store *store)
     return status == STATUS_OK ? extents_begin(store->extents) : status;
 }
 
-/* A large batch stays where the journal has it. It may be copied instead after any error but IO: a
- * write or sync that has failed is never tried again, by another way neither. */
-static enum status refer(struct store *store, const struct op *op, uint64_t end)
+/* The large batches that follow one another in their segment from operation *i on stay where the
+ * journal has them, and *i moves behind them. The batch at *i may be copied instead after any error but
+ * IO: a write or sync that has failed is never tried again, by another way neither. */
+static enum status refer(struct store *store, const struct apply_job *job, uint32_t *i)
 {
+    const struct segment *segment = job->op[*i].segment;
     enum status status = extents_in_use(store->extents) ? STATUS_OK : begin_bulk(store);
+    struct extent extent[EXTENTS_AT_ONCE];
+    uint32_t count = 0, taken = 0;
+    uint64_t end = job->op[*i].at;
+    for (uint32_t k = *i; status == STATUS_OK && count < EXTENTS_AT_ONCE && k != UINT32_MAX &&
+                          job->op[k].bulk && job->op[k].at == end;
+         k = job->next[k]) {
+        extent[count++] = job->op[k].extent;
+        end += job->op[k].bytes;
+        status = extents_note_segment(store->extents, segment->shard, segment->base,
+                                      job->op[k].extent.serial);
+    }
     bool made = false;
     if (status == STATUS_OK) {
-        status =
-            extents_note_segment(store->extents, op->shard, op->segment->base, op->extent.serial);
-    }
-    if (status == STATUS_OK) {
         char path[STORE_PATH_BYTES];
-        log_path_segment(path, store->dir, op->shard, op->segment->base, "log");
-        status = extents_refer(store->extents, op->segment->fd, path, &op->extent, end, &made);
+        log_path_segment(path, store->dir, segment->shard, segment->base, "log");
+        status = extents_refer(store->extents, segment->fd, path, extent, count, &taken, &made);
         store->dirty.extents = true;
     }
     if (made) {
-        dirty_dir(store, op->shard);
+        dirty_dir(store, segment->shard);
+    }
+    for (; taken > 0; taken--) {
+        *i = job->next[*i];
     }
     return status;
-}
-
-/* Where in their segment the large batches end that follow one another from operation `i` on. */
-static uint64_t bulk_end(const struct apply_job *job, uint32_t i)
-{
-    uint64_t end = job->op[i].at;
-    for (; i != UINT32_MAX && job->op[i].bulk && job->op[i].at == end; i = job->next[i]) {
-        end += job->op[i].bytes;
-    }
-    return end;
 }
 
 /* A sync of the journal waits for all that was sent to the disk before it. So while there is time,
@@ -215,20 +217,16 @@ static enum status write_chain(struct store *store, struct apply_job *job, uint3
     }
     struct iovec part[WRITE_PARTS];
     uint32_t i = first;
-    uint64_t reach = 0;
     while (status == STATUS_OK && i != UINT32_MAX) {
-        uint64_t at = job->op[i].at, end = at;
-        int parts = 0;
-        reach = at + job->op[i].bytes <= reach ? reach : bulk_end(job, i);
-        enum status referred =
-            job->op[i].bulk ? refer(store, &job->op[i], reach) : STATUS_UNSUPPORTED;
+        enum status referred = job->op[i].bulk ? refer(store, job, &i) : STATUS_UNSUPPORTED;
         if (referred == STATUS_OK) {
-            i = job->next[i];
             continue;
         }
         if (referred == STATUS_IO) {
             return referred;
         }
+        uint64_t at = job->op[i].at, end = at;
+        int parts = 0;
         uint64_t limit = atomic_load(&job->paced) ? at + BURST_BYTES : UINT64_MAX;
         for (; i != UINT32_MAX && parts < WRITE_PARTS && job->op[i].at == end && end < limit &&
                (parts == 0 || !job->op[i].bulk);
@@ -243,7 +241,28 @@ static enum status write_chain(struct store *store, struct apply_job *job, uint3
     return status;
 }
 
-/* Writes [from, to), all OP_WRITE, segment by segment. */
+/* Only a help for readers: without it they scan. So nothing that fails here matters. */
+static void run_index(struct store *store, const struct op *op)
+{
+    struct segment_index *index = op->data;
+    if (index->from > 0) {
+        struct segment_index front = {0};
+        bool is_whole = segment_index_build(store->disk, store->dir, op->shard, op->segment->base,
+                                            index->from, &front) == STATUS_OK &&
+                        segment_index_prepend(index, &front) == STATUS_OK;
+        segment_index_release(&front);
+        if (!is_whole) {
+            return;
+        }
+    }
+    char path[STORE_PATH_BYTES];
+    log_path_segment(path, store->dir, op->shard, op->segment->base, "index");
+    status_ignore(segment_index_write(store->disk, path, op->segment->base, op->at, index),
+                  "readers scan instead");
+}
+
+/* Writes [from, to), all OP_WRITE or OP_INDEX, segment by segment. The indexes come last, so that
+ * they split no chain. */
 static enum status write_run(struct store *store, struct apply_job *job, uint32_t from, uint32_t to)
 {
     for (uint32_t i = from; i < to; i++) {
@@ -252,6 +271,9 @@ static enum status write_run(struct store *store, struct apply_job *job, uint32_
     for (uint32_t i = from; i < to; i++) {
         struct segment *segment = job->op[i].segment;
         job->next[i] = UINT32_MAX;
+        if (job->op[i].type == OP_INDEX) {
+            continue;
+        }
         if (segment->first_op == 0) {
             segment->first_op = i + 1;
         } else {
@@ -263,6 +285,11 @@ static enum status write_run(struct store *store, struct apply_job *job, uint32_
     for (uint32_t i = from; status == STATUS_OK && i < to; i++) {
         if (job->op[i].segment->first_op == i + 1) {
             status = write_chain(store, job, i);
+        }
+    }
+    for (uint32_t i = from; status == STATUS_OK && i < to; i++) {
+        if (job->op[i].type == OP_INDEX) {
+            run_index(store, &job->op[i]);
         }
     }
     return status;
@@ -316,23 +343,6 @@ static enum status run_unlink(struct store *store, const struct op *op)
     }
     enum status status = unlink_now(store, op);
     return status == STATUS_NOT_FOUND ? STATUS_OK : status;
-}
-
-/* Only a help for readers: without it they scan. So nothing that fails here matters. */
-static void run_seal(struct store *store, struct op *op)
-{
-    struct segment_index *index = op->data;
-    char path[STORE_PATH_BYTES];
-    log_path_segment(path, store->dir, op->shard, op->segment->base, "log");
-    if (index->from > 0) {
-        segment_index_release(index);
-        if (segment_index_build(store->disk, path, op->shard, op->at, index) != STATUS_OK) {
-            return;
-        }
-    }
-    log_path_segment(path, store->dir, op->shard, op->segment->base, "index");
-    status_ignore(segment_index_write(store->disk, path, op->segment->base, op->at, index),
-                  "readers scan instead");
 }
 
 enum status log_dir_remove(struct store *store, uint64_t shard)
@@ -396,9 +406,6 @@ static enum status run_op(struct store *store, struct apply_job *job, uint32_t i
         return run_cut(store, op);
     case OP_UNLINK:
         return run_unlink(store, op);
-    case OP_SEAL:
-        run_seal(store, op);
-        return STATUS_OK;
     case OP_PRODUCERS:
         log_producers_write(store->disk, store->dir, op->shard, op->point.end,
                             bytes_of(op->data, op->at));
@@ -414,6 +421,7 @@ static enum status run_op(struct store *store, struct apply_job *job, uint32_t i
     case OP_QUARANTINE:
         return log_dir_quarantine(store, op->shard, op->lsn);
     case OP_WRITE:
+    case OP_INDEX:
         break;
     }
     UNREACHABLE();
@@ -498,7 +506,7 @@ void log_apply_run(struct task *task)
     job->burst_bytes = 0;
     while (job->done < job->count && job->status == STATUS_OK) {
         uint32_t from = job->done, to = from;
-        while (to < job->count && job->op[to].type == OP_WRITE) {
+        while (to < job->count && (job->op[to].type == OP_WRITE || job->op[to].type == OP_INDEX)) {
             to++;
         }
         if (to > from) {

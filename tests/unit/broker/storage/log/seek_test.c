@@ -41,9 +41,9 @@ TEST(a_batch_that_leaves_the_tail_during_a_seek_is_found)
     uint64_t wanted = fixture_last(log).end;
     (void)fixture_append(&f, log, 1, 2, 100); /* its time is 1000 plus its offset */
 
-    struct task hold = {.run = hold_reader, .done = on_reader_released};
+    struct keyed_task hold = {.task = {.run = hold_reader, .done = on_reader_released}, .key = 1};
     assert_int_equal(sem_init(&may_read, 0, 0), 0);
-    disk_worker_submit(&f.store->reader, &hold);
+    disk_worker_submit(&f.store->shard_readers, &hold.task);
     bool is_done = false;
     struct log_seek seek = {.log = log,
                             .time_ms = 1000 + wanted,

@@ -208,7 +208,7 @@ TEST(a_cut_beats_the_writes_and_reads_before_it)
     }
     fixture_wait(&f, lsn);
     disk_worker_wait(&f.store->writer);
-    disk_worker_wait(&f.store->reader);
+    disk_worker_wait(&f.store->shard_readers);
     while (!ended) {
         assert_int_equal(store_poll(f.store, &f.synced), STATUS_OK);
     }
