@@ -1,4 +1,5 @@
 /* The life of one event loop's parts. */
+#include "base/buf_pool.h"
 #include "base/tick.h"
 #include "broker/server/dev_port.h"
 #include "broker/server/server_internal.h"
@@ -85,6 +86,7 @@ static void on_housekeeping(struct net_timer *timer)
         group_housekeep(g);
     }
     loop_report_usage(l);
+    buf_pool_trim(net_now_ms(l->net));
     status_ignore(net_timer_start(l->net, timer, tick_next_ms(net_now_ms(l->net), HOUSEKEEPING_MS),
                                   on_housekeeping),
                   "a timer that has just fired has its room");

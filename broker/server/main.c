@@ -2,12 +2,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/buf_pool.h"
 #include "base/descriptors.h"
+#include "base/minmax.h"
 #include "broker/server/server.h"
 #include "lib/process/memory.h"
 
 /* Requests, batches and frames of a megabyte come and go all the time. */
 enum { MAPPED_FROM = 16 * 1024 * 1024, KEPT_FREE = 64 * 1024 * 1024 };
+
+/* Of the buffers of large reads and responses, while there are such. */
+enum { POOL_PART = 32, POOL_BYTES_MAX = 512 * 1024 * 1024 };
 
 /* Its directories will not be accepted again, so a supervisor need not restart it. */
 enum { EXIT_REJECTED = 76 };
@@ -25,6 +30,7 @@ int main(int argc, char **argv)
     bool exit_now = false;
     descriptors_keep_standard();
     process_keep_memory(MAPPED_FROM, KEPT_FREE);
+    buf_pool_set_limit((size_t)min_u64(process_memory_bytes("") / POOL_PART, POOL_BYTES_MAX));
     if (server_config_load(argc, argv, &config, &exit_now, &error) != STATUS_OK) {
         return fail(&error);
     }

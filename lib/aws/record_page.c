@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/buf_pool.h"
 #include "base/check.h"
 #include "base/json_scan.h"
 #include "base/text.h"
@@ -55,7 +56,17 @@ void record_page_reserve(struct record_page *page, size_t count, size_t bytes)
 {
     size_t capacity = page->out.size + count * RECORD_FRAME_BYTES + PAGE_END_BYTES +
                       (page->encoding == API_JSON ? base64_encoded_size(bytes) : bytes);
-    uint8_t *data = capacity > page->out.capacity ? realloc(page->out.data, capacity) : NULL;
+    if (capacity <= page->out.capacity) {
+        return;
+    }
+    struct buf kept = buf_pool_take(capacity, 2 * capacity);
+    if (kept.data != NULL && buf_append(&kept, page->out.data, page->out.size) == STATUS_OK) {
+        buf_pool_give(&page->out);
+        page->out = kept;
+        return;
+    }
+    capacity += capacity / 32; /* so that it fits the next page too, which may be a little larger */
+    uint8_t *data = realloc(page->out.data, capacity);
     if (data != NULL) {
         page->out.data = data;
         page->out.capacity = capacity;

@@ -29,7 +29,8 @@ struct record_page {
 };
 
 void record_page_begin(struct record_page *page, enum api_encoding encoding);
-/* Optional: makes room at once for `count` more records with about `bytes` of data and keys. */
+/* Optional: makes room at once for `count` more records with about `bytes` of data and keys. A large
+ * page takes its memory from base/buf_pool.h. */
 void record_page_reserve(struct record_page *page, size_t count, size_t bytes);
 /* At most 65,535 times. Nothing of the record is borrowed. */
 void record_page_add(struct record_page *page, const struct page_record *record);

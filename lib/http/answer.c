@@ -1,5 +1,6 @@
 #include <stdlib.h>
 
+#include "base/buf_pool.h"
 #include "base/check.h"
 #include "lib/http/internal.h"
 
@@ -20,7 +21,7 @@ struct http_piece *exchange_front(struct http_exchange *exchange)
 static void piece_free(struct http_piece *piece)
 {
     list_remove(&piece->node);
-    buf_release(&piece->buf);
+    buf_pool_give(&piece->buf);
     free(piece);
 }
 

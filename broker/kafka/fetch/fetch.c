@@ -3,6 +3,7 @@
  * leader's loop, and encrypted from there. */
 #include <stdlib.h>
 
+#include "base/buf_pool.h"
 #include "base/minmax.h"
 #include "broker/kafka/fetch/private.h"
 #include "broker/stream/api/partition.h"
@@ -97,7 +98,7 @@ static void on_responded(struct net_mail *mail)
     struct share *share = CONTAINER_OF(mail, struct share, mail);
     for (uint32_t i = 0; i < share->fetch.count; i++) {
         api_fetch_count(share->api, &share->items[i], share->sent_bytes[i]);
-        buf_release(&share->items[i].records);
+        buf_pool_give(&share->items[i].records);
     }
     free(share);
 }

@@ -97,8 +97,8 @@ enum status log_locate_end(struct shard_log *log, uint64_t end, struct located *
         char path[STORE_PATH_BYTES];
         log_path_segment(path, log->store->dir, segment->shard, segment->base, "index");
         struct segment_index index = {0};
-        if (segment_index_read_part(log->store->disk, path, segment->base, segment->written, &index) ==
-            STATUS_OK) {
+        if (segment_index_read_part(log->store->disk, path, segment->base, segment->written,
+                                    &index) == STATUS_OK) {
             entry = segment_index_by_offset(&index, end - 1);
             start = entry != NULL ? entry->at : 0;
             segment_index_release(&index);

@@ -34,9 +34,9 @@ struct segment {
     uint64_t cut_lsn;      /* of the newest OP_CUT in the queue; 0 none */
     struct segment_index index;
     struct open_segment *open; /* for readers; NULL: it is not */
-    uint32_t refs; /* operations in the queue */
-    bool removed;  /* off its log; freed with the last operation */
-    uint8_t *hash; /* of a whole one, once somebody said so; NULL */
+    uint32_t refs;             /* operations in the queue */
+    bool removed;              /* off its log; freed with the last operation */
+    uint8_t *hash;             /* of a whole one, once somebody said so; NULL */
     /* The writer thread's. */
     int fd; /* -1: closed */
     bool dirty;

@@ -399,7 +399,7 @@ static enum status read_aim(struct read_job *job)
         return STATUS_NOT_FOUND;
     }
     enum status status = aim(job, segment, segment_index_by_offset(&segment->index, read->offset),
-        index + 1 < log->segment_count);
+                             index + 1 < log->segment_count);
     if (status != STATUS_OK) {
         return status;
     }
@@ -575,8 +575,9 @@ static void seek_aim(struct read_job *job)
         job->next = segment->base;
         return;
     }
-    enum status status = aim(job, segment, segment_index_by_key(&segment->index, job->key, job->value),
-        index + 1 < log->segment_count);
+    enum status status =
+        aim(job, segment, segment_index_by_key(&segment->index, job->key, job->value),
+            index + 1 < log->segment_count);
     job->on.task.run = status == STATUS_OK ? seek_run : seek_without_memory;
 }
 

@@ -1,6 +1,7 @@
 /* The partitions of a Fetch at their leader. Every event only changes an item's phase, and look() then
  * goes through the items in their order, once in a turn. An idle partition costs two lookups and a
  * place among its shard's readers. */
+#include "base/buf_pool.h"
 #include "base/check.h"
 #include "base/minmax.h"
 #include "broker/stream/api/fetch_read.h"
@@ -150,8 +151,11 @@ NODISCARD static enum status copy_batches(struct fetch_item *item, const struct 
     const struct user_coders coders = {&api->coder, &api->kafka_coder};
     struct batch_header stored, whole = {0};
     struct bytes payload;
-    enum status status =
-        buf_reserve(copy->out, min_u64(stored_batches_size(&batches), copy->max_bytes));
+    size_t bytes = min_u64(stored_batches_size(&batches), copy->max_bytes);
+    if (copy->out->data == NULL) {
+        *copy->out = buf_pool_take(bytes, 2 * bytes);
+    }
+    enum status status = buf_reserve(copy->out, bytes);
     while (status == STATUS_OK && stored_batches_next(&batches, &stored, &payload)) {
         struct batch_header h = stored;
         h.ordinal_end = kafka_link_offset(link, stored.ordinal_end);
@@ -200,7 +204,7 @@ static void on_result(struct fetch_item *item, const struct fetch_result *result
         status = copy_batches(item, &p, &link, result->batches, &copy);
     }
     if (item->records.size == 0) {
-        buf_release(&item->records);
+        buf_pool_give(&item->records);
     }
     f->unused_reads += status == STATUS_BUSY && item->records.size == before;
     item->ordinal = copy.ordinal;

@@ -3,6 +3,7 @@
  * ARCHIVE_FETCH is a READ of the batches as they are stored. */
 #include <stdlib.h>
 
+#include "base/buf_pool.h"
 #include "base/check.h"
 #include "base/minmax.h"
 #include "broker/stream/api/expiry.h"
@@ -137,6 +138,7 @@ static void recycle(struct pending_read *p)
     net_timer_stop(p->api->options.loop, &p->timer);
     shard_wait_cancel(&p->reader);
     list_remove(&p->queued);
+    buf_pool_give(&p->read.data);
     p->call = NULL;
     p->next = p->api->free_reads;
     p->api->free_reads = p;
@@ -147,7 +149,6 @@ void api_free_reads(struct api *api)
     while (api->free_reads != NULL) {
         struct pending_read *p = api->free_reads;
         api->free_reads = p->next;
-        buf_release(&p->read.data);
         free(p);
     }
 }
@@ -210,7 +211,8 @@ static void start_read(struct pending_read *p, struct shard *shard)
     read->done = read_done;
     read->owner = p;
     read->no_wait = shard_skipped_end(shard, read->offset) != 0;
-    read->data.size = 0;
+    buf_pool_give(&read->data);
+    read->data = buf_pool_take(0, 2 * read->max_bytes); /* it grows as needed */
     enum status status = store_read(shards_store(p->api->options.shards), read);
     if (status != STATUS_OK) {
         /* NOT_FOUND: it left the tail and is not in segments yet */
