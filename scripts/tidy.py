@@ -86,7 +86,7 @@ LAYERS = {
     "broker/cluster/controllers": "lib/iam/rights proto/net proto/schema broker/storage/crypt broker/cluster/health broker/gateway/keys "
                                   "broker/cluster/peers proto/route broker/queue/catalog broker/storage/disks broker/stream/shard",
     "broker/cluster/repair": "proto/net proto/schema broker/cluster/peers proto/route broker/stream/shard",
-    "broker/server": "lib/usage lib/access lib/aws lib/http lib/iam/rights lib/process proto/net proto/schema broker/stream/api broker/cluster/controllers "
+    "broker/server": "lib/team lib/usage lib/access lib/aws lib/http lib/iam/rights lib/process proto/net proto/schema broker/stream/api broker/cluster/controllers "
                      "broker/storage/crypt broker/cluster/health broker/gateway/keys broker/gateway broker/gateway/* broker/cluster/peers "
                      "broker/cluster/repair proto/route broker/stream/shard broker/replica broker/queue/catalog broker/storage/disks "
                      "broker/queue/router broker/stream/history broker/stream/quota broker/queue/leader broker/queue/relay broker/stream/route proto/wire "
@@ -153,7 +153,7 @@ PARTS = {
                      "apps/analytics/snapshots apps/analytics/stated apps/registry client/admin lib/function lib/record lib/serde proto/schema "
                      "client/consumer client/handle client/producer client/queue client/reader",
     "apps/console": "lib/access apps/analytics/definition apps/cli/common apps/cli/data apps/cli/stream apps/status lib/aws lib/delivery/* lib/http lib/iam "
-                    "client/admin lib/objects lib/oidc lib/process lib/topics proto/net lib/gzip lib/record",
+                    "client/admin lib/objects lib/oidc lib/process lib/topics proto/net proto/schema lib/gzip lib/record",
     "apps/cli": "lib/flow lib/access lib/analytics lib/archive apps/status lib/topics lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec "
                 "apps/analytics/definition apps/analytics/live lib/usage lib/record lib/record/file lib/gzip lib/sql/plan "
                 "apps/registry lib/serde apps/analytics/prepare apps/analytics/stated apps/analytics/tables lib/sql/record lib/sql/task "
@@ -175,7 +175,7 @@ PUBLIC = ("lib/serde/framed.h", "lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/
           "client/admin/stream_details.h", "client/queue/on_behalf.h", "client/producer/marks.h", "client/producer/strict.h",
           "client/producer/stall.h",
           "client/admin/app_group.h", "client/admin/stream_key.h", "client/consumer/memo.h", "lib/function/attempt.h",
-          "client/admin/audit.h", "client/admin/whole.h", "client/admin/kafka_groups.h", "lib/team/stream_limits.h",
+          "client/admin/audit.h", "client/admin/token.h", "client/admin/whole.h", "client/admin/kafka_groups.h", "lib/team/stream_limits.h",
           "broker/stream/api/ordered.h", "broker/stream/shard/ordinals.h",
           "broker/stream/shard/floor.h", "client/admin/trim.h", "client/queue/by_id.h",
           "client/admin/empty_shard.h", "controller/active/sizes.h", "controller/active/providers.h", "controller/gateway/key_pairs.h",

@@ -266,7 +266,8 @@ def test_session_tags_may_be_flattened(admin, provider, stream):
     assert error_of(put, caller=session(admin, role, provider.token(**{tag: "lab"}))) == "AccessDeniedException"
     assert refusal(admin, role, provider.token(**{tag: ["shop", "lab"]})) == INVALID
     assert refusal(admin, role, provider.token(**{tag: "shop", transitive: ["other"]})) == "InvalidParameterValue"
-    assert refusal(admin, create_role(admin, provider.trust()), provider.token(**{tag: "shop"})) == "AccessDenied"
+    untagged = create_role(admin, provider.trust(), policy("kinesis:PutRecord", Condition={"Null": {"aws:PrincipalTag/team": "true"}}))
+    put(session(admin, untagged, provider.token(**{tag: "shop"})))  # as in 1.2
 
 
 @pytest.mark.main

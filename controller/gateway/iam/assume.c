@@ -286,6 +286,21 @@ static bool find_role(struct iam_call *call, const struct iam_web_token *token,
     return true;
 }
 
+/* Release 1.2 ignored flattened tags, so it admitted their tokens to roles that do not allow
+ * sts:TagSession. Such a session still begins, and has no tags. */
+static bool may_tag(struct iam_call *call, const Weir__RightsRow *role, Weir__RoleSession *session,
+                    const struct iam_web_token *token)
+{
+    if (token != NULL && !web_token_has_nested_tags(token)) {
+        call->by.is_probe = true;
+        if (!is_admitted(call, ACCESS_sts_TagSession, role, session, token)) {
+            session->n_tags = session->n_transitive = 0;
+        }
+        call->by.is_probe = false;
+    }
+    return session->n_tags == 0 || may(call, ACCESS_sts_TagSession, role, session, token);
+}
+
 static void assume(struct iam_call *call, const struct iam_web_token *token, Weir__RoleSession *out)
 {
     enum access_rule rule =
@@ -295,8 +310,7 @@ static void assume(struct iam_call *call, const struct iam_web_token *token, Wei
     if (!read_session(call, out) || !find_role(call, token, out, &role)) {
         return;
     }
-    if (!may(call, rule, role, out, token) || role == NULL ||
-        (out->n_tags > 0 && !may(call, ACCESS_sts_TagSession, role, out, token)) ||
+    if (!may(call, rule, role, out, token) || role == NULL || !may_tag(call, role, out, token) ||
         (out->source[0] != '\0' && !may(call, ACCESS_sts_SetSourceIdentity, role, out, token)) ||
         !read_seconds(call, role, &seconds)) {
         return;

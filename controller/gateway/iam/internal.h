@@ -104,6 +104,7 @@ bool web_token_accept(struct iam_call *call, struct iam_web_token *token);
 /* The request's form, with the token's session tags and source identity as AssumeRole takes them.
  * False: refused. */
 bool web_token_form(struct iam_call *call, const struct iam_web_token *token, struct form *out);
+bool web_token_has_nested_tags(const struct iam_web_token *token);
 
 /* ---- lists in pages ---- */
 

@@ -256,6 +256,11 @@ static size_t most_items(const struct node *node)
     return node == NULL ? 0 : node->count + 1;
 }
 
+bool web_token_has_nested_tags(const struct iam_web_token *token)
+{
+    return node_get(token->jwt.claims, TAGS_CLAIM) != NULL;
+}
+
 /* Tags are nested in one claim, or flattened into a claim each by providers that cannot nest. */
 bool web_token_form(struct iam_call *call, const struct iam_web_token *token, struct form *out)
 {
