@@ -74,6 +74,7 @@ const char *site_role_name(const Weir__ArchiveStatus *status)
     }
     return fence == SITE_FENCE(REPLACED)                         ? "replaced"
            : fence == SITE_FENCE(STARTING)                       ? "starting"
+           : fence == SITE_FENCE(SWITCHING)                      ? "switching"
            : fence != SITE_FENCE(OPEN)                           ? "behind"
            : site_is_unconfirmed(status->site, status->settings) ? "restored"
                                                                  : "primary";
@@ -173,6 +174,14 @@ static void judge_fence(struct judge *judge, const Weir__ArchiveStatus *status)
         judge_add(judge, ABOUT(CODE(site_starting), "cluster", "", "weirctl archive status"),
                   OUTAGE, "start a weir-archivist, or wait: this takes at most 30 s",
                   "writes are refused: %s", site_fence_text(fence));
+    } else if (fence == SITE_FENCE(SWITCHING)) {
+        bool is_handed = site_was_handed_over(&(Weir__ClusterSettings){.site = status->site});
+        judge_add(
+            judge, ABOUT(CODE(site_switching), "cluster", "", "weirctl archive status"), OUTAGE,
+            is_handed
+                ? "if this lasts, repair the way to the store, or run weirctl site takeover at the standby"
+                : "wait: the switch succeeds or is given up within 60 s",
+            "writes are refused, because the cluster is switching to its standby");
     } else if (fence == SITE_FENCE(BEHIND)) {
         judge_duration(status->settings->max_behind_ms, text);
         judge_add(
@@ -248,6 +257,7 @@ void judge_without_site_effects(struct judge *judge)
     bool is_replaced = judge_has(judge, CODE(site_replaced), "");
     bool is_fenced = is_replaced || judge_has(judge, CODE(site_starting), "") ||
                      judge_has(judge, CODE(site_too_far_behind), "") ||
+                     judge_has(judge, CODE(site_switching), "") ||
                      judge_has(judge, CODE(site_in_drill), "");
     if (!is_fenced && !judge_has(judge, CODE(restore_watching), "")) {
         return;

@@ -9,6 +9,7 @@
 #include "lib/access/native.h"
 #include "proto/route/image.h"
 #include "proto/schema/in_arena.h"
+#include "proto/schema/site_rules.h"
 
 bool judge_key_scope(const struct judge *j, struct session_key_scope *out)
 {
@@ -24,6 +25,9 @@ bool judge_key_scope(const struct judge *j, struct session_key_scope *out)
 enum status judge_find_key(const struct judge *j, const struct session_user *user, const char *date,
                            struct session_key *out)
 {
+    if (site_lacks_keys(route_settings(j->route))) {
+        return STATUS_UNAVAILABLE;
+    }
     const struct session_scope scope = {.service = SIGNING_KINESIS,
                                         .access_key = user->access_key,
                                         .date = date,

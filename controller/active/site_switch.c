@@ -6,7 +6,7 @@
 #include "base/array.h"
 #include "base/cleanup.h"
 #include "base/idmap.h"
-#include "controller/active/site.h"
+#include "controller/active/standby.h"
 #include "controller/state/db/kafka_groups.h"
 #include "lib/archive/handover.h"
 #include "lib/delivery/spec/rest.h"
@@ -136,9 +136,25 @@ static void switch_survey_shards(const struct controller *c, struct handover_fac
 /* NULL: it is. */
 static const char *switch_why_standby_is_not_ready(const struct controller *c, const char *name)
 {
-    (void)c;
-    (void)name;
-    return NULL;
+    const Weir__SiteReport *report = standby_report(c, name);
+    if (report == NULL || report->role == SITE_ROLE(PRIMARY)) {
+        return "no standby of that name follows the archive: see weirctl site status";
+    }
+    if (report->role != SITE_ROLE(STANDBY)) {
+        return "it runs a drill, or is taking over: see weirctl site status";
+    }
+    if (controller_clock_ms(c) > report->silent_ms) {
+        return "it has not reported lately, or this site cannot read the store: see weirctl health";
+    }
+    if (report->obstacle[0] != '\0') {
+        return report->obstacle;
+    }
+    if (report->is_too_old) {
+        return "it runs an older release: upgrade it first";
+    }
+    return report->line != archive_settings(c)->line
+               ? "it does not follow this site's line yet: retry"
+               : NULL;
 }
 
 static struct handover_facts switch_gather(const struct controller *c,

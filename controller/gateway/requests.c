@@ -20,6 +20,7 @@
 #include "lib/iam/rights/key_row.h"
 #include "lib/iam/rights/parameters.h"
 #include "proto/schema/service.pb-c.h"
+#include "proto/schema/site_rules.h"
 
 enum { SKEW_MS = SIGV4_SKEW_DEFAULT_MS };
 
@@ -98,9 +99,10 @@ static enum status native_key(struct session *session, const struct session_user
                                ? SIGV4_KEY_UNKNOWN
                                : look_up(user->access_key, date, session_user_token(user), out->key,
                                          out->principal, &at);
-    return found == SIGV4_KEY_FOUND         ? STATUS_OK
-           : found == SIGV4_KEY_UNAVAILABLE ? STATUS_UNAVAILABLE
-                                            : STATUS_DENIED;
+    return found == SIGV4_KEY_FOUND ? STATUS_OK
+           : found == SIGV4_KEY_UNAVAILABLE || site_lacks_keys(watch_settings(c->watch))
+               ? STATUS_UNAVAILABLE
+               : STATUS_DENIED;
 }
 
 static void native_note(struct session *session, const struct session_user *user,

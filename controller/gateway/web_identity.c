@@ -9,6 +9,7 @@
 #include "controller/gateway/rights.h"
 #include "controller/gateway/roles.h"
 #include "lib/oidc/jwks.h"
+#include "proto/schema/site_rules.h"
 
 static void refuse_unsigned(struct iam_call *call, const char *provider, bool is_unreached)
 {
@@ -91,6 +92,11 @@ void handle_web_identity(struct controller *c, struct session_call *call, Weir__
     AUTO(arena_release) struct arena arena = {.limit = ARENA_REQUEST_LIMIT};
     char source[NET_SOURCE_BYTES];
     struct form form;
+    if (site_is_standby(watch_settings(c->watch))) {
+        session_reply_error(call, STATUS_UNAVAILABLE, NULL, "%s",
+                            site_refusal(watch_settings(c->watch)));
+        return;
+    }
     if (!has_cluster_key(c, call)) {
         return;
     }

@@ -228,7 +228,9 @@ NODISCARD static enum status verify(struct session *session, const uint8_t *sign
                    CRYPTO_memcmp(expected, signature, sizeof(expected)) == 0;
     OPENSSL_cleanse(found.key, sizeof(found.key));
     if (status != STATUS_OK && status != STATUS_DENIED) {
-        return error_set(error, STATUS_UNAVAILABLE, "access keys cannot be checked here now");
+        return error_set(
+            error, STATUS_UNAVAILABLE,
+            "access keys cannot be checked here now: the server is starting, or its site is a standby");
     }
     if (status != STATUS_OK || !matches) {
         note_key(session, status == STATUS_OK ? "The secret is wrong."

@@ -132,6 +132,12 @@ static inline bool site_has_arrived(const Weir__ClusterSettings *settings)
     return site_arrival(settings) != 0 && settings->site->has_arrived;
 }
 
+/* An empty standby knows no access key, and must not call one wrong: its client would give up. */
+static inline bool site_lacks_keys(const Weir__ClusterSettings *settings)
+{
+    return site_fence(settings) == SITE_FENCE(STANDBY);
+}
+
 /* Clients that name several sites are to use another one. */
 static inline bool site_is_secondary(const Weir__ClusterSettings *settings)
 {

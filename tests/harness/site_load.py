@@ -86,15 +86,20 @@ class SiteLoad(contextlib.ExitStack):
     def __enter__(self):
         try:
             self.create(Administrator(self.sites[0]))
-            self.callback(self.readers.stop)
-            self.callback(self.writers.stop)
             for start in self.start_libweir, self.start_python, self.start_kafka, self.start_aws:
                 start()
             self.goes_on()
         except BaseException:
-            self.close()
+            self.__exit__(None, None, None)
             raise
         return self
+
+    def __exit__(self, *problem):
+        for load in self.writers, self.readers:
+            load.over.set()
+        self.writers.stop()
+        super().__exit__(*problem)
+        self.readers.stop()
 
     def create(self, admin):
         site = self.sites[0]

@@ -24,8 +24,10 @@ COMMAND_S = 240  # for one that makes a site start over
 class TwoSites:
     """`a` and `b` are Clusters, and `store` is the archive's directory."""
 
-    def __init__(self, a, b, store):
+    def __init__(self, a, b, store, s3=None):
         self.a, self.b, self.store = a, b, store
+        self.target = f"--s3 http://127.0.0.1:{s3} --region us-east-1 --path-style" if s3 else f"--folder {store}"
+        self.place = f"--prefix {PREFIX}" + " --bucket weir" * bool(s3)
 
     @staticmethod
     def ctl(site, text, check=True):
@@ -62,8 +64,8 @@ class TwoSites:
 
     def follow(self, *options, check=True):
         """Makes the empty cluster `b` a standby. Its target has another name than the primary's."""
-        self.ctl(self.b, f"delivery target create far --folder {self.store}", check=check)
-        return self.b.run("weirctl", "site", "follow", "--target", "far", "--prefix", PREFIX, *options, check=check, timeout=COMMAND_S)
+        self.ctl(self.b, f"delivery target create far {self.target}", check=check)
+        return self.b.run("weirctl", "site", "follow", "--target", "far", *self.place.split(), *options, check=check, timeout=COMMAND_S)
 
     @staticmethod
     def processes(site):
@@ -100,14 +102,15 @@ def join(second, first):
 
 
 @contextlib.contextmanager
-def two_sites(bin_dir, lag="1s", follows=True, standby=None, **options):
-    """`options` are those of both Clusters, and the dictionary `standby` changes them for `b`. Without `follows`, `b` is only empty."""
+def two_sites(bin_dir, lag="1s", follows=True, standby=None, s3=None, **options):
+    """`options` are those of both Clusters, and the dictionary `standby` changes them for `b`. Without `follows`, `b` is only empty.
+    `s3` is the local port of an object store, in place of the directory."""
     options = {"controllers": 1, "deliveries": 0, "analysts": 0, **options}
     with tempfile.TemporaryDirectory(prefix="weir-store-") as store, Cluster(bin_dir, **options) as a, \
             Cluster(bin_dir, **options | (standby or {})) as b:
-        sites = TwoSites(a, b, store)
-        sites.ctl(a, f"delivery target create store --folder {store}")
-        sites.ctl(a, f"archive set --target store --prefix {PREFIX} --lag {lag} --all --allow-clear")
+        sites = TwoSites(a, b, store, s3)
+        sites.ctl(a, f"delivery target create store {sites.target}")
+        sites.ctl(a, f"archive set --target store {sites.place} --lag {lag} --all --allow-clear")
         join(b, a)
         sites.wait_saved(a)
         if follows:

@@ -239,6 +239,7 @@ OTHERS = {
     ("docs/using/kinesis.md", "keytool"): "ends in a program of the reader's: tests/integration/aws_libraries.py",
     ("docs/operating/recovery.md", "weirctl shard force-recover"): "accepts the loss of records: tests/integration/repair.py",
     ("docs/operating/recovery.md", "weirctl shard skip"): "needs damage on all replicas: tests/system/test_ways_out.py",
+    ("docs/operating/standby.md", ""): "needs two sites: tests/system/test_standby.py, test_switch.py and test_sites_acceptance.py",
     ("docs/operating/restore.md", ""): "loses a cluster: tests/integration/archive_restore.py",
     ("docs/operating/operations.md", "2026-12-23T"): "what `weirctl events` prints: tests/integration/night.py",
     ("docs/reference/performance.md", "tests/bench/all"): "needs other systems, and minutes",
