@@ -73,6 +73,11 @@ enum status archive_adoption_check(const struct controller *c, bool accept_loss,
 {
     const Weir__ArchiveSettings *archive = archive_settings(c);
     const struct archive_neighbors seen = archive_neighbors(c);
+    if (site_fence(watch_settings(c->watch)) == SITE_FENCE(DRILL)) {
+        return error_set(error, STATUS_IN_USE,
+                         "this standby is in a drill, which is never adopted: to replace the "
+                         "primary, run weirctl site takeover");
+    }
     if (archive == NULL || archive->n_old_lines == 0 || archive->owns_old_lines) {
         return STATUS_OK;
     }

@@ -89,7 +89,8 @@ const Weir__SiteReport *standby_report(const struct controller *c, const char *n
 void standby_describe(const struct controller *c, struct arena *arena, Weir__ArchiveStatus *out)
 {
     const Weir__ClusterSettings *settings = watch_settings(c->watch);
-    const Weir__SiteSurvey *survey = standby_survey(c, &(uint64_t){0});
+    uint64_t read_ms = 0;
+    const Weir__SiteSurvey *survey = standby_survey(c, &read_ms);
     size_t count = survey != NULL ? survey->n_reports : 0;
     Weir__SiteReport *reports = arena_take(arena, (count + 1) * sizeof(*reports));
     out->reports = arena_take(arena, (count + 1) * sizeof(Weir__SiteReport *));
@@ -104,6 +105,8 @@ void standby_describe(const struct controller *c, struct arena *arena, Weir__Arc
     }
     for (size_t i = 0; i < count; i++) {
         reports[i] = *survey->reports[i];
+        /* If this site's own archivist has stopped, the store may have a newer report. */
+        reports[i].silent_ms += out->time_ms - min_u64(out->time_ms, read_ms);
         if (!site_is_standby(settings) && c->options.spec != NULL &&
             reports[i].release[0] != '\0' &&
             strverscmp(reports[i].release, c->options.spec->version) < 0) {

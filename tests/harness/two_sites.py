@@ -103,15 +103,15 @@ def join(second, first):
 
 @contextlib.contextmanager
 def two_sites(bin_dir, lag="1s", follows=True, standby=None, s3=None, **options):
-    """`options` are those of both Clusters, and the dictionary `standby` changes them for `b`. Without `follows`, `b` is only empty.
+    """`options` are those of both Clusters, and the dictionary `standby` enlarges `b`. Without `follows`, `b` is only empty.
     `s3` is the local port of an object store, in place of the directory."""
     options = {"controllers": 1, "deliveries": 0, "analysts": 0, **options}
     with tempfile.TemporaryDirectory(prefix="weir-store-") as store, Cluster(bin_dir, **options) as a, \
             Cluster(bin_dir, **options | (standby or {})) as b:
         sites = TwoSites(a, b, store, s3)
+        join(*((a, b) if standby else (b, a)))  # the larger one has the certificates for both
         sites.ctl(a, f"delivery target create store {sites.target}")
         sites.ctl(a, f"archive set --target store {sites.place} --lag {lag} --all --allow-clear")
-        join(b, a)
         sites.wait_saved(a)
         if follows:
             sites.follow()

@@ -17,6 +17,7 @@
 #include "base/hex.h"
 #include "base/random.h"
 #include "base/text_file.h"
+#include "lib/archive/site_name.h"
 
 enum {
     DAYS = 397,
@@ -40,6 +41,8 @@ enum {
 struct job {
     const struct program *program;
     char out[PATH_BYTES]; /* absolute */
+    char root[PATH_BYTES]; /* has the CA and the cluster key: `out`, or the directory of all sites */
+    const char *site;      /* NULL: the first one */
     bool is_in_use;       /* an earlier run has written there */
     struct machines machines;
     const struct machine *first; /* of the listed ones */
@@ -122,23 +125,23 @@ static enum status check_authority(struct job *job)
 {
     static const char *const needed[] = {"authority/ca.key", "authority/cluster"};
     job->is_in_use = job->machines.count > 0 || exists(job->out, "client/ca.crt");
-    for (size_t i = 0; job->is_in_use && i < sizeof(needed) / sizeof(needed[0]); i++) {
-        if (!exists(job->out, needed[i])) {
+    for (size_t i = 0; (job->is_in_use || job->site != NULL) && i < sizeof(needed) / sizeof(needed[0]); i++) {
+        if (!exists(job->root, needed[i])) {
             return error_set(
-                &job->error, STATUS_INVALID,
-                "%s/%s is missing: put it back, or use another --out for a new cluster", job->out,
-                needed[i]);
+                &job->error, STATUS_INVALID, "%s/%s is missing: %s", job->root, needed[i],
+                job->site != NULL ? "--site needs the directory of the first site as --out"
+                                  : "put it back, or use another --out for a new cluster");
         }
     }
     return STATUS_OK;
 }
 
 /* A rotation adds a line, so the longest copy is the newest. */
-static enum status find_cluster_keys(struct job *job)
+static enum status find_cluster_keys(struct job *job, const char *out)
 {
     for (size_t i = 0; i <= job->machines.count; i++) {
         struct path path;
-        (void)snprintf(path.text, sizeof(path.text), "%s/%s/cluster-key", job->out,
+        (void)snprintf(path.text, sizeof(path.text), "%s/%s/cluster-key", out,
                        i == 0 ? "authority" : job->machines.all[i - 1].host);
         char *copy = text_file_read(path.text, &job->error);
         if (copy == NULL && job->error.status != STATUS_NOT_FOUND) {
@@ -164,7 +167,7 @@ static enum status take_cluster(struct job *job, const char *dir)
     uuid_write_random(random, job->cluster);
     hex_write(random + UUID_BYTES, 32, key);
     if (write_once(job, dir, "cluster", job->cluster) != STATUS_OK ||
-        (!job->is_in_use && write_once(job, dir, "cluster-key", key) != STATUS_OK)) {
+        (!job->is_in_use && job->site == NULL && write_once(job, dir, "cluster-key", key) != STATUS_OK)) {
         return STATUS_IO;
     }
     AUTO(text_file_free) char *id = text_file_read(path_of(dir, "cluster").text, &job->error);
@@ -172,7 +175,7 @@ static enum status take_cluster(struct job *job, const char *dir)
         return error_set(&job->error, STATUS_INVALID, "cannot read a UUID from %s/cluster", dir);
     }
     uuid_write(random, job->cluster);
-    return job->is_in_use ? STATUS_OK : find_cluster_keys(job);
+    return job->is_in_use ? STATUS_OK : find_cluster_keys(job, job->out);
 }
 
 static enum status issue(struct job *job, const char *dir, const char *role, const char *name,
@@ -206,7 +209,7 @@ static enum status issue(struct job *job, const char *dir, const char *role, con
 static enum status copy_authority(struct job *job, const char *dir)
 {
     AUTO(text_file_free)
-    char *text = text_file_read(path_of(job->out, "authority/ca.crt").text, &job->error);
+    char *text = text_file_read(path_of(job->root, "authority/ca.crt").text, &job->error);
     return text == NULL ? STATUS_IO : write_file(job, dir, "ca.crt", text);
 }
 
@@ -215,15 +218,19 @@ static enum status copy_authority(struct job *job, const char *dir)
 static enum status make_controller(struct job *job, const char *dir, const struct machine *machine)
 {
     char name[WEIR_NODE_NAME_BYTES], text[2 * TEXT_BYTES];
+    char site[SITE_NAME_BYTES + 16] = "";
+    if (job->site != NULL) {
+        (void)snprintf(site, sizeof(site), "site = %s\n", job->site);
+    }
     bool joins = machine->has_new_controller || machine->controller > FIRST_CONTROLLERS;
     (void)snprintf(name, sizeof(name), "controller-%u", machine->controller);
     (void)snprintf(
         text, sizeof(text),
         "# weir-controller(8) describes every key.\n"
-        "id = %u\ncontrollers = %s\n%sdata-dir = /var/lib/weir/controller\n"
+        "id = %u\n%scontrollers = %s\n%sdata-dir = /var/lib/weir/controller\n"
         "ca-file = /etc/weir/ca.crt\ncert-file = /etc/weir/%s.crt\n"
         "key-file = /etc/weir/%s.key\ncluster-key-file = /etc/weir/cluster-key\n" METRICS_LINES,
-        machine->controller, job->controllers, joins ? "join = true\n" : "", name, name,
+        machine->controller, site, job->controllers, joins ? "join = true\n" : "", name, name,
         CONTROLLER_METRICS_PORT);
     enum status status = issue(job, dir, "controller", name, machine->host);
     if (status == STATUS_OK) {
@@ -419,7 +426,30 @@ static enum status take_out(struct job *job)
                          out) >= sizeof(job->out)) {
         return error_set(&job->error, STATUS_INVALID, "--out: the path is too long");
     }
+    memcpy(job->root, job->out, sizeof(job->root));
     return STATUS_OK;
+}
+
+/* A further site has its own machines in sites/NAME, and shares all else with the first one. */
+static enum status take_site(struct job *job)
+{
+    char sites[PATH_BYTES];
+    job->site = values_text(&(struct values){.program = job->program}, "--site");
+    if (job->site == NULL) {
+        return STATUS_OK;
+    }
+    if (!site_name_is_good(job->site)) {
+        return error_set(&job->error, STATUS_INVALID, "--site: " SITE_NAME_RULE);
+    }
+    enum status status = check_authority(job);
+    status = status == STATUS_OK ? machines_load(&job->machines, job->root, &job->error) : status;
+    status = status == STATUS_OK ? find_cluster_keys(job, job->root) : status;
+    status = status == STATUS_OK ? make_directory(job, "sites", sites) : status;
+    memset(&job->machines, 0, sizeof(job->machines));
+    if (status == STATUS_OK) {
+        (void)snprintf(job->out, sizeof(job->out), "%.*s/%.32s", PATH_BYTES - 64, sites, job->site);
+    }
+    return status;
 }
 
 static enum status make_all(struct job *job, const char *hosts)
@@ -430,9 +460,10 @@ static enum status make_all(struct job *job, const char *hosts)
     if (status == STATUS_OK && job->program->days != NULL) {
         status = args_days(job->program->days, "--days", 1, 3650, &job->days, &job->error);
     }
+    status = status == STATUS_OK ? take_site(job) : status;
     status = status == STATUS_OK ? machines_load(&job->machines, job->out, &job->error) : status;
     status = status == STATUS_OK ? check_authority(job) : status;
-    status = status == STATUS_OK ? find_cluster_keys(job) : status;
+    status = status == STATUS_OK ? find_cluster_keys(job, job->out) : status;
     status = status == STATUS_OK ? take_hosts(job, hosts) : status;
     status =
         status == STATUS_OK ? machines_check_new(&job->machines, job->out, &job->error) : status;
@@ -443,10 +474,10 @@ static enum status make_all(struct job *job, const char *hosts)
         status = make_directory(job, "authority", dir);
     }
     if (status == STATUS_OK) {
-        status = take_cluster(job, dir);
+        status = take_cluster(job, path_of(job->root, "authority").text);
     }
     if (status == STATUS_OK) {
-        status = authority_open(dir, job->cluster, &job->authority, &job->error);
+        status = authority_open(path_of(job->root, "authority").text, job->cluster, &job->authority, &job->error);
     }
     if (status == STATUS_OK && !job->is_in_use) {
         /* After an interruption, the remaining hosts would count as additions, and get no controller. */
@@ -542,7 +573,10 @@ static void print_steps(const struct job *job)
         "For AWS clients:      . %s/client/aws-env\n"
         "Ports 9301, 9311, 9321, 9331, 9341 and 9351 serve /metrics without authentication.\n"
         "Keep %s/authority off the cluster: its CA key gives full access.\n",
-        job->out, job->first->host, job->first->host, job->out, job->out, job->out);
+        job->out, job->first->host, job->first->host, job->out, job->out, job->root);
+    if (job->site != NULL) {
+        (void)printf("Then create a target for the archive's store there, and run weirctl site follow.\n");
+    }
 }
 
 int run_certificates(struct program *program, const char *const *words)
