@@ -113,7 +113,9 @@ void standby_describe(const struct controller *c, struct arena *arena, Weir__Arc
             reports[i].is_too_old = true; /* it may not have seen a state of this release yet */
             reports[i].primary_release = (char *)(uintptr_t)c->options.spec->version;
         }
-        if (!standby_is_own(c, &reports[i])) {
+        /* Only the primary can tell that another site's takeover is history. */
+        if (!standby_is_own(c, &reports[i]) &&
+            (reports[i].role != SITE_ROLE(PRIMARY) || !site_is_secondary(settings))) {
             out->reports[out->n_reports++] = &reports[i];
         }
     }

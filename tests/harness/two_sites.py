@@ -69,7 +69,7 @@ class TwoSites:
 
     @staticmethod
     def processes(site):
-        return [*site.names(), *site.workers("archivist"), *site.workers("delivery"), *site.workers("analyst")]
+        return [*site.names(), *site.workers("archivist"), *site.workers("delivery"), *site.workers("analyst"), *site.workers("console")]
 
     @staticmethod
     def cut_power(site):

@@ -11,7 +11,9 @@ import time
 import pytest
 from harness.base import wait_until
 from harness.clients import Administrator
-from harness.two_sites import two_sites
+from harness.cluster import Cluster
+from harness.store import Store
+from harness.two_sites import TwoSites, join, two_sites
 
 TAKEOVER = "site takeover --accept-loss"
 COPY = """CREATE INPUT i ("n" INTEGER) FROM STREAM 'source' FORMAT JSON; CREATE STREAM o ("n" INTEGER);
@@ -153,7 +155,7 @@ def test_a_drill_disturbs_nothing_and_a_takeover_ends_it(sites, subscriber, tmp_
     assert put(b, "orders", "in the drill", check=False).returncode != 0
     a.local("term", "archivist-1")  # so the primary looks dead
     for command in "archive adopt --yes --accept-loss", "delivery resume raw", "stream delete orders --yes":
-        assert "in a drill" in sites.ctl(b, f"{command} --timeout 2s", check=False).stderr
+        assert "a drill" in sites.ctl(b, f"{command} --timeout 2s", check=False).stderr
     a.local("start", "archivist-1")
     user = b.env | {"WEIR_CERT": f"{b.dir}/certs/user.crt", "WEIR_KEY": f"{b.dir}/certs/user.key"}
     assert b.run("weir", "get", "orders", "--timeout", "2s", env=user, check=False).stdout == ""
@@ -257,6 +259,32 @@ def test_new_machines_restore_a_lost_cluster_without_a_standby(sites):
     sites.follow("--name", "spare", check=False)
     assert sites.ctl(b, TAKEOVER).stdout.startswith("site         spare\nrole         primary")
     assert sorted(get(b, "orders")) == ["one", "two"]
+
+
+def test_the_standby_keeps_its_own_address_and_keys_for_the_store(bin_dir, subscribers):
+    def create_target(site, name, server, key):
+        site.run("weirctl", "delivery", "target", "create", name, "--s3", f"http://127.0.0.1:{server.server_port}", "--path-style",
+                 env=site.env | {"AWS_ACCESS_KEY_ID": key, "AWS_SECRET_ACCESS_KEY": f"secret of {key}"})
+
+    store, options = Store(), {"controllers": 1, "deliveries": 0, "analysts": 0}
+    near, far = subscribers(store.respond), subscribers(store.respond)
+    with Cluster(bin_dir, **options) as a, Cluster(bin_dir, **options) as b:
+        sites = TwoSites(a, b, None)
+        join(b, a)
+        create_target(a, "store", near, "KEYOFA")
+        create_target(b, "far", far, "KEYOFB")
+        sites.ctl(a, "archive set --target store --bucket weir --lag 1s --all --allow-clear")
+        fill(sites)
+        sites.ctl(b, "site follow --target far --bucket weir")
+        sites.ctl(b, "site drill")
+        sites.ctl(b, "site follow")
+        sites.cut_power(a)
+        calls = len(near.requests)
+        sites.ctl(b, TAKEOVER)
+        put(b, "orders", "three")
+        sites.wait_saved(b)
+        assert sorted(get(b, "orders")) == ["one", "three", "two"]
+        assert len(near.requests) == calls and all("KEYOFB" in request.headers["Authorization"] for request in far.requests)
 
 
 def test_both_sites_say_what_is_wrong_with_the_standby(sites):

@@ -313,6 +313,7 @@ static void standby_prepare_start(struct standby *s, const Weir__SiteStart *next
     }
     if (next->step == START_STEP(CHOSEN) && (has_chosen || !has_state)) {
         status = standby_stage_all(s, next->id, &error);
+        s->start_ms = status == STATUS_OK ? clock_steady_ms() + STANDBY_RETRY_MS : 0;
     } else if ((next->kind == START_KIND(DRILL) || next->step != START_STEP(ASKED)) &&
                clock_steady_ms() >=
                    s->offered_ms + STANDBY_RETRY_MS) { /* else it is being chosen */

@@ -32,11 +32,8 @@ static void site_print_following(const Weir__SiteReport *report)
 static void site_print_other(const Weir__ArchiveStatus *status, const Weir__SiteReport *report)
 {
     char text[SITE_TEXT_BYTES];
-    bool is_followed = status->own_report != NULL && report->role == SITE_ROLE(PRIMARY);
     standby_state_text(status, report, text);
-    (void)printf("\nsite         %s\nrole         %s: %s\n", report->name,
-                 is_followed ? "primary" : standby_role_name(report),
-                 is_followed ? "it has taken over at some time" : text);
+    (void)printf("\nsite         %s\nrole         %s: %s\n", report->name, standby_role_name(report), text);
     site_print_following(report);
     standby_drill_text(report->drill, text);
     (void)printf("last drill   %s\n", text);
