@@ -41,8 +41,9 @@ enum {
 struct job {
     const struct program *program;
     char out[PATH_BYTES]; /* absolute */
-    char root[PATH_BYTES]; /* has the CA and the cluster key: `out`, or the directory of all sites */
-    const char *site;      /* NULL: the first one */
+    char
+        root[PATH_BYTES]; /* has the CA and the cluster key: `out`, or the directory of all sites */
+    const char *site;     /* NULL: the first one */
     bool is_in_use;       /* an earlier run has written there */
     struct machines machines;
     const struct machine *first; /* of the listed ones */
@@ -125,7 +126,8 @@ static enum status check_authority(struct job *job)
 {
     static const char *const needed[] = {"authority/ca.key", "authority/cluster"};
     job->is_in_use = job->machines.count > 0 || exists(job->out, "client/ca.crt");
-    for (size_t i = 0; (job->is_in_use || job->site != NULL) && i < sizeof(needed) / sizeof(needed[0]); i++) {
+    for (size_t i = 0;
+         (job->is_in_use || job->site != NULL) && i < sizeof(needed) / sizeof(needed[0]); i++) {
         if (!exists(job->root, needed[i])) {
             return error_set(
                 &job->error, STATUS_INVALID, "%s/%s is missing: %s", job->root, needed[i],
@@ -167,7 +169,8 @@ static enum status take_cluster(struct job *job, const char *dir)
     uuid_write_random(random, job->cluster);
     hex_write(random + UUID_BYTES, 32, key);
     if (write_once(job, dir, "cluster", job->cluster) != STATUS_OK ||
-        (!job->is_in_use && job->site == NULL && write_once(job, dir, "cluster-key", key) != STATUS_OK)) {
+        (!job->is_in_use && job->site == NULL &&
+         write_once(job, dir, "cluster-key", key) != STATUS_OK)) {
         return STATUS_IO;
     }
     AUTO(text_file_free) char *id = text_file_read(path_of(dir, "cluster").text, &job->error);
@@ -477,7 +480,8 @@ static enum status make_all(struct job *job, const char *hosts)
         status = take_cluster(job, path_of(job->root, "authority").text);
     }
     if (status == STATUS_OK) {
-        status = authority_open(path_of(job->root, "authority").text, job->cluster, &job->authority, &job->error);
+        status = authority_open(path_of(job->root, "authority").text, job->cluster, &job->authority,
+                                &job->error);
     }
     if (status == STATUS_OK && !job->is_in_use) {
         /* After an interruption, the remaining hosts would count as additions, and get no controller. */
@@ -575,7 +579,8 @@ static void print_steps(const struct job *job)
         "Keep %s/authority off the cluster: its CA key gives full access.\n",
         job->out, job->first->host, job->first->host, job->out, job->out, job->root);
     if (job->site != NULL) {
-        (void)printf("Then create a target for the archive's store there, and run weirctl site follow.\n");
+        (void)printf(
+            "Then create a target for the archive's store there, and run weirctl site follow.\n");
     }
 }
 

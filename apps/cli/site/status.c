@@ -33,7 +33,8 @@ static void site_print_other(const Weir__ArchiveStatus *status, const Weir__Site
 {
     char text[SITE_TEXT_BYTES];
     standby_state_text(status, report, text);
-    (void)printf("\nsite         %s\nrole         %s: %s\n", report->name, standby_role_name(report), text);
+    (void)printf("\nsite         %s\nrole         %s: %s\n", report->name,
+                 standby_role_name(report), text);
     site_print_following(report);
     standby_drill_text(report->drill, text);
     (void)printf("last drill   %s\n", text);
