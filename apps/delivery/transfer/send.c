@@ -120,9 +120,13 @@ static void note_put(struct transfer *t, enum status status, enum objects_failur
 }
 
 /* `is_own`: it has records of the part that is sent, and not just the errors of some. */
-/* Nobody can read these lines of errors yet, so the trouble has the first reason. */
-static void add_first_reason(struct bytes lines, struct error *error)
+/* Without a backup nobody can read these lines of errors, so the trouble has the first reason. */
+static void explain_missing_backup(const struct sending *s, enum place_role role,
+                                   struct bytes lines, struct error *error)
 {
+    if (role != PLACE_BACKUP || s->plan->spec.backup[0] != '\0') {
+        return;
+    }
     AUTO(arena_release) struct arena arena = {0};
     const uint8_t *end = lines.size > 0 ? memchr(lines.data, '\n', lines.size) : NULL;
     struct failure failure;
@@ -189,9 +193,7 @@ static enum sent put_until_done(const struct sending *s, enum place_role role,
         if (is_there && !fits) {
             (void)error_set(&error, status, "the backup is not a directory or an object store");
         }
-        if (role == PLACE_BACKUP && s->plan->spec.backup[0] == '\0') {
-            add_first_reason(buf_bytes(&group->data), &error);
-        }
+        explain_missing_backup(s, role, buf_bytes(&group->data), &error);
         if (is_own) {
             bool is_named = role == PLACE_MAIN || s->plan->spec.backup[0] != '\0';
             note_failure(t, fits || is_named ? failure : OBJECTS_IMPOSSIBLE);
