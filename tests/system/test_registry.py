@@ -319,6 +319,22 @@ def test_no_failure_of_the_registry_rejects_a_record(flow):
     assert flow.lines() == [note(1)]
 
 
+@pytest.mark.parametrize("verb", ["delete", "rewind", None])
+def test_a_record_that_waits_holds_up_no_command_and_no_stop(flow, verb):
+    flow.put(b'{"id":0,"note":"n0"}', confluent_header(1) + avro(1, "n1"))
+    flow.deliver("lake")
+    flow.waits("the registry does not have it")
+    flow.counts(1)
+    if verb:
+        flow.ctl(verb, *["--from", "trim-horizon"] * (verb == "rewind"))
+    for step in "stop", "start":
+        flow.rig.cluster.local(step, "delivery-1")
+    if verb != "delete":
+        flow.registry.add(ID_AND_NOTE)
+        wanted = [note(0)] * (2 if verb else 1) + [note(1)]
+        wait_until(lambda: flow.lines() == wanted, 40, flow.lines)
+
+
 def test_a_registry_that_hangs_delays_no_other(flow, rig, kafka):
     is_over = threading.Event()
     with Registry() as hanging:

@@ -434,8 +434,15 @@ static void note_schema_trouble(struct lane *lane, const char *trouble)
     (void)snprintf(lane->schema_trouble, sizeof(lane->schema_trouble), "%s", trouble);
 }
 
+/* The callbacks that would say so wait for the running one. */
+static bool is_lease_ending(const struct weir_lease *lease)
+{
+    enum weir_lease_state state = weir_lease_get_state(lease);
+    return state == WEIR_LEASE_LEAVING || state == WEIR_LEASE_GONE;
+}
+
 /* Decodes the record for the plan that the window has now. Called with the lock, which is free while it
- * waits for a schema. False: the shard is leaving, so that no further record follows. */
+ * waits for a schema. False: the lease ends, so that no further record follows. */
 static bool wait_until_decoded(struct lane *lane, struct source_record *source,
                                struct decoding *room)
 {
@@ -446,7 +453,7 @@ static bool wait_until_decoded(struct lane *lane, struct source_record *source,
         if (status != STATUS_BUSY) {
             note_schema_trouble(lane, status == STATUS_OK ? "" : why.text);
         }
-        if (status == STATUS_OK || weir_lease_get_state(lane->lease) == WEIR_LEASE_LEAVING) {
+        if (status == STATUS_OK || is_lease_ending(lane->lease)) {
             return status == STATUS_OK;
         }
         if (is_first) {
