@@ -327,7 +327,7 @@ def test_a_record_that_waits_holds_up_no_command_and_no_stop(flow, verb):
     flow.counts(1)
     if verb:
         flow.ctl(verb, *["--from", "trim-horizon"] * (verb == "rewind"))
-    for step in "stop", "start":
+    for step in "term", "start":
         flow.rig.cluster.local(step, "delivery-1")
     if verb != "delete":
         flow.registry.add(ID_AND_NOTE)
