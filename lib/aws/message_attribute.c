@@ -217,15 +217,6 @@ void message_attributes_write(struct arena *arena, struct value *to, const char 
     }
 }
 
-size_t message_attributes_size(const struct message_attributes *all)
-{
-    size_t size = 0;
-    for (uint32_t i = 0; i < all->count; i++) {
-        size += all->items[i].name.size + all->items[i].type.size + all->items[i].value.size;
-    }
-    return size;
-}
-
 /* ---- digests ---- */
 
 void message_md5(struct bytes body, uint8_t out[MESSAGE_MD5_BYTES])

@@ -46,9 +46,6 @@ NODISCARD enum status message_attributes_read(const struct value *map,
 void message_attributes_write(struct arena *arena, struct value *to, const char *name,
                               const struct message_attributes *all);
 
-/* What they add to the size of their message. */
-size_t message_attributes_size(const struct message_attributes *all);
-
 /* ---- the digests that SDKs check ---- */
 
 void message_md5(struct bytes body, uint8_t out[MESSAGE_MD5_BYTES]);

@@ -111,6 +111,26 @@ def test_payload_units_and_the_hours_of_consumers_on_demand_streams_and_archives
                                   (f"topic/{team}-plain", "stored_byte_hours"): 0})
 
 
+def test_a_mapping_has_the_team_of_its_source(admin, subscribers):
+    cluster, team = admin.cluster, new_team(admin.cluster)
+    queue = admin.sqs.create_queue(QueueName=f"{team}-jobs")["QueueUrl"]
+    cluster.run("weirctl", "delivery", "target", "create", function := unique("resize"), "--function", subscribers(lambda request: (200, {})).url)
+    mapping = admin.client("lambda").create_event_source_mapping(EventSourceArn=tenants.arn("sqs", f"{team}-jobs"), FunctionName=function)
+    admin.sqs.send_message(QueueUrl=queue, MessageBody="x" * 1000)
+    expect_amounts(cluster, team, {f"delivery/mapping.{mapping['UUID']}": {"delivered_bytes": 1000}})
+
+
+def test_a_retention_by_size_frees_a_full_team(admin):
+    team, kinesis = new_team(admin.cluster, "--stored-bytes", "2MiB"), admin.client("kinesis", attempts=1)
+    admin.cluster.create(stream := f"{team}-logs", 1)
+
+    def put():
+        return rejection(kinesis.put_record, StreamName=stream, PartitionKey="k", Data=os.urandom(50 * KIB))
+    wait_for("the team is full", 60, lambda: "retention-size" in str(put()))
+    admin.run("weirctl", "stream", "retention-size", stream, "1MiB")
+    wait_for("the team writes again", 60, lambda: not put())
+
+
 def test_sql_fills_its_teams_quota_waits_and_is_deleted(admin):
     cluster, team = admin.cluster, new_team(admin.cluster, "--stored-bytes", "1MiB", "--shards", "3")
     source = start_grouping(cluster, team, "2+2")
@@ -194,9 +214,9 @@ def test_a_team_that_is_full_of_undelivered_messages_gets_them(admin):
         return not missing
     wait_for("all arrive", 90, consume)
     wait_for("the team writes again", 60, lambda: not rejection(sqs.send_message, QueueUrl=queue, MessageBody="probe"))
-    stream, = (word for word in cluster.run("weirctl", "topic", "describe", f"{team}-news").stdout.split() if word.startswith("_weir_topics"))
-    wait_for("the disks are freed", 90, lambda: next(
-        s["bytes"] for s in cluster.json("weirctl", "topic", "streams")["streams"] if s["name"] == stream.rstrip(",")) < 100 * KIB)
+    name = cluster.json("weirctl", "topic", "describe", f"{team}-news")["streams"][-1]["stream"]
+    wait_for("the disks are freed", 90, lambda: next(log["bytes"] for log in cluster.json("weirctl", "space")["logs"] if log["name"] == name) < 100 * KIB)
+    assert "dropped" not in cluster.run("weirctl", "health", check=False).stdout
 
 
 def test_fan_out_by_http_holds_publishes_back(admin, subscribers):
@@ -211,7 +231,7 @@ def test_fan_out_by_http_holds_publishes_back(admin, subscribers):
     wait_for("they go on", 90, lambda: not rejection(sns.publish, TopicArn=topic, Message="x"))
 
 
-@pytest.mark.cluster(controllers=1, settings=["limit-operations=off"], controller_settings=["queues-max=10", "topics-max=10"])
+@pytest.mark.cluster(controllers=1, settings=["limit-operations=off"], controller_settings=["queues-max=10", "topics-max=10", "topics-bytes=64KiB"])
 def test_no_team_uses_up_a_limit_of_the_cluster(own_cluster, own_admin):
     cluster, admin = own_cluster, own_admin
     first, second = new_team(cluster), new_team(cluster)
@@ -223,6 +243,11 @@ def test_no_team_uses_up_a_limit_of_the_cluster(own_cluster, own_admin):
         assert not any(create(f"{first}-{n}") for n in range(8))
         assert f"Team {first} may have 8 of the cluster's 10 {noun}" in create(f"{first}-more")
         assert not create(f"{second}-one")
+
+    def subscribe(topic, number):
+        return rejection(sns.subscribe, TopicArn=tenants.arn("sns", topic), Protocol="sqs", Endpoint=tenants.arn("sqs", f"inbox{number}"))
+    assert f"Team {first} may have" in next(filter(None, (subscribe(f"{first}-0", n) for n in range(1000))))
+    assert not subscribe(f"{second}-one", 0)
 
 
 def test_an_upgrade_makes_no_team_full(bin_dir):

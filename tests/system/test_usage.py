@@ -88,6 +88,7 @@ def test_counts_forms_and_prices(own_cluster, own_admin, tmp_path):
     sheet = cluster.run("weirctl", "usage", "--from", "1d", "--csv", *priced)
     assert [(row["team"], row["resource"], row["put_records"]) for row in csv.DictReader(io.StringIO(sheet.stdout))] == [
         ("", "stream/007", "50"), ("'-1", "queue/mail", "1"), ("ads", "stream/ads-clicks", "100"), ("ads", "topic/ads-news", "1")]
+    assert ",task_hours,cost,currency,payload_units," in sheet.stdout
     assert "has no price: shard_hour" in sheet.stderr and "is not recorded" in sheet.stderr
     table = [line.split() for line in cluster.run("weirctl", "usage", "--from", "1d", "--by", "team", *priced).stdout.splitlines()]
     assert (table[1][-2:], table[-1][0], table[-1][-1]) == (["COST", "EUR"], "(total)", f"{70_012 + 65 * KIB}.00")
@@ -240,7 +241,9 @@ def test_a_firehose_stream_is_one_resource(own_cluster, own_admin, subscribers):
     firehose.create_delivery_stream(DeliveryStreamName="logs", Tags=[{"Key": "team", "Value": "web"}], ExtendedS3DestinationConfiguration={
         "RoleARN": f"arn:aws:iam::{ACCOUNT}:role/any", "BucketARN": "arn:aws:s3:::bucket", "BufferingHints": {"IntervalInSeconds": 0, "SizeInMBs": 1}})
     assert firehose.put_record_batch(DeliveryStreamName="logs", Records=[{"Data": "x" * 100}] * 500)["FailedPutCount"] == 0
-    wanted = {("web", "delivery/logs"): {"put_bytes": 50_000, "delivered_bytes": 50_000, "read_bytes": 0, "shard_hours": 0}}
+    firehose.put_record(DeliveryStreamName="logs", Record={"Data": "x" * 10 * KIB})
+    wanted = {("web", "delivery/logs"): {"put_bytes": 50_000 + 10 * KIB, "delivered_bytes": 50_000 + 10 * KIB, "read_bytes": 0, "shard_hours": 0,
+                                         "payload_units": 502}}
     assert by_resource(expect_usage(cluster, wanted)).keys() == wanted.keys()
 
 

@@ -3,6 +3,7 @@
 
 #include "broker/gateway/sqs/private.h"
 #include "lib/aws/message_attribute.h"
+#include "proto/schema/message_size.h"
 
 enum { BATCH_BYTES_MAX = 1024 * 1024, TRACE_HEADER_MAX = 4096 };
 
@@ -19,6 +20,7 @@ struct send {
 struct draft {
     struct sqs_entry *entry;
     struct bytes body, trace_header;
+    Weir__QueueAttribute stored[MESSAGE_ATTRIBUTES_MAX], *pointers[MESSAGE_ATTRIBUTES_MAX];
     struct message_attributes attributes;
 };
 
@@ -56,11 +58,23 @@ static bool read_trace_header(struct sqs_request *q, struct draft *d)
     return true;
 }
 
+static void convert_attributes(struct sqs_request *q, struct draft *d)
+{
+    for (uint32_t i = 0; i < d->attributes.count; i++) {
+        weir__queue_attribute__init(&d->stored[i]);
+        d->stored[i].name = messaging_text(q->r, d->attributes.items[i].name);
+        d->stored[i].type = messaging_text(q->r, d->attributes.items[i].type);
+        d->stored[i].value = messaging_binary(d->attributes.items[i].value);
+        d->pointers[i] = &d->stored[i];
+    }
+}
+
 static bool check_contents(struct sqs_request *q, const Weir__QueueSettings *settings,
-                           const struct draft *d)
+                           struct draft *d)
 {
     struct send *send = q->state;
-    size_t size = d->body.size + message_attributes_size(&d->attributes);
+    convert_attributes(q, d);
+    size_t size = message_size(d->body.size, d->pointers, d->attributes.count);
     send->bytes += size;
     if (d->body.size == 0) {
         return sqs_entry_fail(q, d->entry, SQS_MISSING,
@@ -92,22 +106,14 @@ static bool check_delay(struct sqs_request *q, const Weir__QueueRow *row, struct
                           most_s);
 }
 
-static ProtobufCBinaryData pack_metadata(struct sqs_request *q, const struct draft *d)
+static ProtobufCBinaryData pack_metadata(struct sqs_request *q, struct draft *d)
 {
     const struct send *send = q->state;
-    Weir__QueueAttribute attributes[MESSAGE_ATTRIBUTES_MAX], *pointers[MESSAGE_ATTRIBUTES_MAX];
     Weir__QueueMetadata metadata = WEIR__QUEUE_METADATA__INIT;
     uint8_t md5[MESSAGE_MD5_BYTES];
     message_md5(d->body, md5);
     message_add_md5(q->arena, d->entry->output, "MD5OfMessageBody", md5);
-    for (uint32_t i = 0; i < d->attributes.count; i++) {
-        weir__queue_attribute__init(&attributes[i]);
-        attributes[i].name = messaging_text(q->r, d->attributes.items[i].name);
-        attributes[i].type = messaging_text(q->r, d->attributes.items[i].type);
-        attributes[i].value = messaging_binary(d->attributes.items[i].value);
-        pointers[i] = &attributes[i];
-    }
-    metadata.attributes = pointers;
+    metadata.attributes = d->pointers;
     metadata.n_attributes = d->attributes.count;
     metadata.sender = send->sender;
     metadata.trace_header = messaging_text(q->r, d->trace_header);

@@ -213,12 +213,20 @@ static bool change_tags(struct queue_change *c, Weir__QueueRow *row)
 static bool has_room(struct queue_change *c, const Weir__QueueRow *row, size_t old_bytes)
 {
     size_t bytes = weir__queue_row__get_packed_size(row);
-    return bytes <= old_bytes ||
-           db_queue_totals(c->db)->bytes + bytes - old_bytes <= c->command->bytes_max ||
-           QUEUE_REJECT(c, STATUS_LIMIT,
-                        "The attributes, policies and tags of all queues have reached the limit of "
-                        "%llu bytes: raise queues-bytes in the controllers' configuration.",
-                        (unsigned long long)c->command->bytes_max);
+    if (bytes <= old_bytes) {
+        return true;
+    }
+    const struct share_claim claim = {SHARED_QUEUE_BYTES, db_queue_totals(c->db)->bytes,
+                                      bytes - old_bytes,  c->command->bytes_max,
+                                      row->name,          row->tags,
+                                      row->n_tags};
+    return claim.used + claim.more <= claim.limit
+               ? teams_allow_share(c->db, claim, c->result)
+               : QUEUE_REJECT(
+                     c, STATUS_LIMIT,
+                     "The attributes, policies and tags of all queues have reached the limit of "
+                     "%llu bytes: raise queues-bytes in the controllers' configuration.",
+                     (unsigned long long)c->command->bytes_max);
 }
 
 static bool take_start(struct queue_change *c, Weir__QueueRow *row)

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/hex.h"
+#include "base/minmax.h"
 #include "controller/state/command/teams.h"
 #include "controller/state/command/topics.h"
 #include "proto/schema/command_version.h"
@@ -125,13 +126,23 @@ static bool may_add(struct queue_change *c, const Weir__SubscriptionRow *row)
                PENDING_MAX);
 }
 
+/* `topics-bytes` is usually reached first, so this is how many of the present size it has room for. */
+static uint64_t subscriptions_limit(const struct queue_change *c)
+{
+    const struct db_topic_totals *totals = db_topic_totals(c->db);
+    const Weir__CmdTopic *limits = c->command->topic;
+    uint64_t row_bytes = 1 + totals->bytes / (1 + totals->subscriptions + totals->topics);
+    uint64_t free_bytes = limits->bytes_max - min_u64(limits->bytes_max, totals->bytes);
+    return min_u64(limits->subscriptions_max, totals->subscriptions + free_bytes / row_bytes);
+}
+
 /* Whether the topic's team may have so many more. */
 static bool is_within_share(struct queue_change *c, const Weir__TopicRow *topic, uint64_t more,
                             bool are_pending)
 {
     const struct db_topic_totals *totals = db_topic_totals(c->db);
     const struct share_claim all = {SHARED_SUBSCRIPTIONS, totals->subscriptions, more,
-                                    c->command->topic->subscriptions_max, .name = topic->name};
+                                    subscriptions_limit(c), .name = topic->name};
     const struct share_claim pending = {SHARED_PENDING, totals->pending, more, PENDING_MAX,
                                         .name = topic->name};
     return teams_allow_share(c->db, all, c->result) &&

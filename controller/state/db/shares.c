@@ -16,6 +16,8 @@ static const struct {
     const char *noun;
 } shared_limits[] = {
     [SHARED_QUEUES] = {DB_HOLDERS_QUEUES, ARN_QUEUE, "queues"},
+    [SHARED_QUEUE_BYTES] = {DB_HOLDERS_QUEUE_BYTES, ARN_QUEUE,
+                            "bytes of queues' attributes and tags"},
     [SHARED_TOPICS] = {DB_HOLDERS_TOPICS, ARN_TOPIC, "topics"},
     [SHARED_FIFO_TOPICS] = {DB_HOLDERS_FIFO_TOPICS, ARN_TOPIC, "FIFO topics"},
     [SHARED_SUBSCRIPTIONS] = {DB_HOLDERS_SUBSCRIPTIONS, ARN_TOPIC, "subscriptions"},

@@ -111,7 +111,6 @@ TEST(the_digest_of_attributes_goes_by_the_byte_order_of_their_names)
         STATUS_OK);
     assert_int_equal(message_attributes_read(map, &all, NULL), STATUS_OK);
     assert_false(message_attributes_insert(&all, &all.items[1]));
-    assert_int_equal(message_attributes_size(&all), 28);
     message_attributes_add_md5(&arena, out, "md5", &all);
     assert_text(value_bytes(out, "md5"), "d0d665c6448f747044b06d14ba6c7655");
     arena_release(&arena);

@@ -67,6 +67,8 @@ static const struct owner_case {
     {ARN_APPLICATION, "delivery.channel.s", "shop"},
     {ARN_TARGET, "shop-lake", "shop"},
     {ARN_SCHEMA, "shop-order", "shop"},
+    {ARN_TEAM, "shop", "shop"},
+    {ARN_WEIR, "broker/broker-1", NULL},
     {ARN_KEY, "shop-key", NULL},
     {ARN_KMS, "alias/shop-key", NULL},
     {ARN_ROLE, "shop-role", NULL},
