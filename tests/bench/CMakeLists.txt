@@ -20,7 +20,7 @@ add_executable(weir_bench_sql EXCLUDE_FROM_ALL sql.c)
 target_include_directories(weir_bench_sql PRIVATE ${CMAKE_SOURCE_DIR})
 target_link_libraries(weir_bench_sql PRIVATE sql_task warnings)
 
-add_executable(weir_bench_paths EXCLUDE_FROM_ALL paths.c head_paths.c kafka_paths.c put_paths.c
+add_executable(weir_bench_paths EXCLUDE_FROM_ALL paths.c file_paths.c head_paths.c kafka_paths.c put_paths.c
     ${CMAKE_SOURCE_DIR}/broker/kafka/produce/check.c
     ${CMAKE_SOURCE_DIR}/tests/unit/broker/stream/api/bench.c
     ${CMAKE_SOURCE_DIR}/tests/support/store_fixture.c

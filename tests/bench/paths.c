@@ -6,13 +6,15 @@
  *        weir_bench_paths read HOW     a backlog of small records: json, cbor or fan-out
  *        weir_bench_paths few|many     the grouping of puts: 12 shards, or 200 among 6,000 streams
  *        weir_bench_paths kafka HOW    Produce and Fetch: batches, append-time, or single records
- *        weir_bench_paths bytes        what a store writes for a byte of payload, in percent */
+ *        weir_bench_paths bytes        what a store writes for a byte of payload, in percent, and
+ *                                     what it asks of its files */
 #include <openssl/evp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "broker/stream/quota/quota.h"
+#include "tests/bench/file_paths.h"
 #include "tests/bench/head_paths.h"
 #include "tests/bench/kafka_paths.h"
 #include "tests/bench/put_paths.h"
@@ -321,6 +323,7 @@ int main(int argc, char **argv)
         (void)printf("bytes-medium %llu\n", (unsigned long long)percent_written(8192, 200));
         (void)printf("bytes-small %llu\n", (unsigned long long)percent_written(1024, 200));
         print_bytes_of_clicks();
+        print_file_costs();
     } else {
         (void)fprintf(
             stderr,

@@ -1,5 +1,6 @@
 #include "tests/fuzz/codec.h"
 
+#include "lib/aws/put_records_json.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { ARENA_LIMIT = 8 * 1024 * 1024 };
@@ -39,6 +40,11 @@ void codec_check(enum api_encoding encoding, const uint8_t *data, size_t size)
     enum status all = api_parse(shape, encoding, body, &second, &parsed, &error);
     CHECK(all == STATUS_OK || all == STATUS_INVALID || all == STATUS_NO_MEMORY);
     CHECK(status == STATUS_OK || all != STATUS_OK);
+    if (encoding == API_JSON && shape == api_operations[API_PutRecords].input) {
+        const struct value *direct = put_records_json_decode(body, &arena);
+        CHECK(direct == NULL || all == STATUS_NO_MEMORY ||
+              (all == STATUS_OK && value_equal(direct, parsed)));
+    }
     arena_release(&second);
     arena_release(&arena);
 }

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "broker/gateway/kinesis/internal.h"
+#include "lib/aws/put_records_json.h"
 #include "lib/aws/validate.h"
 
 static bool is(struct bytes text, const char *other)
@@ -110,6 +111,12 @@ static bool needs_partition_keys(const struct gateway_request *r)
 enum status kinesis_decode(struct gateway_request *r, const struct shape *shape,
                            struct api_error *error)
 {
+    if (r->operation == API_PutRecords && request_encoding(r) == API_JSON) {
+        r->input = put_records_json_decode(r->http->body, &r->arena);
+        if (r->input != NULL) {
+            return STATUS_OK;
+        }
+    }
     enum status status =
         api_decode(shape, request_encoding(r), r->http->body, &r->arena, &r->input, error);
     if (status != STATUS_OK) {

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "broker/storage/log/private.h"
+#include "tests/support/fake_disk.h"
 #include "tests/support/test.h"
 #include "tests/unit/broker/storage/log/bulk_fixture.h"
 
@@ -101,6 +102,33 @@ TEST(a_start_leaves_little_of_the_newest_segment_to_be_indexed_again)
         assert_in_range(counting.read_bytes, 1, 2 * INDEX_EVERY_BYTES);
     }
     fixture_release(&f);
+}
+
+TEST(a_crash_costs_one_scan_at_most)
+{
+    static const enum fake_loss losses[] = {FAKE_KEEP_ALL, FAKE_TEAR, FAKE_LOSE_ALL};
+    for (size_t i = 0; i < sizeof(losses) / sizeof(losses[0]); i++) {
+        struct store_fixture f;
+        struct fake_disk fake;
+        fake_disk_init(&fake, i);
+        fixture_init_counting(&f, &counting);
+        f.options.disk = &fake.disk;
+        f.options.segment_bytes = 16 * MIB;
+        fixture_open(&f);
+        (void)fixture_append_many(&f, fixture_create(&f, 1), 1, 3000, SMALL);
+        FAKE_SET(&fake, dead, true);
+        fixture_close(&f);
+        fake_disk_power(&fake, losses[i]);
+        f.options.disk = &counting.disk;
+        fixture_open(&f);
+        /* The index file is not synced by itself, so a loss of power may cost one scan. */
+        assert_in_range(bytes_to_read_at(&f, 3000), 1, i == 0 ? MIB + MIB / 4 : 8 * MIB);
+        idle(&f);
+        assert_in_range(bytes_to_read_at(&f, 2000), 1, 2 * INDEX_EVERY_BYTES);
+        assert_int_equal(fixture_check_log(&f, store_find_shard(f.store, 1)), 6000);
+        fixture_release(&f);
+        fake_disk_release(&fake);
+    }
 }
 
 static void index_path(const struct store_fixture *f, char out[STORE_PATH_BYTES])
