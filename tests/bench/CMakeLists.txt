@@ -29,7 +29,7 @@ add_executable(weir_bench_paths EXCLUDE_FROM_ALL paths.c file_paths.c head_paths
     ${CMAKE_SOURCE_DIR}/tests/unit/broker/gateway/kinesis/testbed.c
     ${CMAKE_SOURCE_DIR}/tests/unit/broker/stream/shard/world.c)
 target_include_directories(weir_bench_paths PRIVATE ${CMAKE_SOURCE_DIR})
-target_link_libraries(weir_bench_paths PRIVATE broker_gateway_kinesis kafka_batch PkgConfig::CMOCKA warnings)
+target_link_libraries(weir_bench_paths PRIVATE broker_gateway_kinesis kafka_batch lib_kafka_topic PkgConfig::CMOCKA warnings)
 
 add_executable(weir_bench_ledger EXCLUDE_FROM_ALL ledger.c
     ${CMAKE_SOURCE_DIR}/tests/unit/broker/queue/core/client.c

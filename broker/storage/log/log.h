@@ -9,14 +9,14 @@
  *     DIR/shards/S-N/         stream S, shard N; created with its first segment
  *        OFFSET.log           a segment: batches back to back, as they travel
  *        OFFSET.extents       which of them lie elsewhere (broker/storage/log/extents.h)
- *        OFFSET.index         sparse index of a full segment, rebuilt when missing or bad
+ *        OFFSET.index         sparse index of all or part of it, rebuilt when missing or bad
  *        OFFSET.producers     the shell's snapshot of the producer table at OFFSET
  *     DIR/bulk/               files of the journal that segments refer to
  *     DIR/quarantine/         what metadata no longer knows (R16)
  *
  * An append goes to the journal; a background thread writes segments behind it, from the journal's
- * ring. Reads come from the ring while it has the batch (shard_log_tail), else from segments on a
- * second thread (store_read). Which segment takes a batch depends on the log's bytes and its
+ * ring. Reads come from the ring while it has the batch (shard_log_tail), else from segments on
+ * other threads (store_read). Which segment takes a batch depends on the log's bytes and its
  * retention alone (broker/storage/log/expiry.h), so the files of two replicas are equal as a rule.
  *
  * Every function belongs to the one home thread that opened the store. Only open, close and
