@@ -6,7 +6,6 @@
 #include "broker/cluster/repair/retention.h"
 #include "broker/server/server_internal.h"
 #include "broker/server/traffic.h"
-#include "broker/storage/log/open_segment.h"
 #include "broker/stream/shard/archive.h"
 #include "broker/stream/shard/due.h"
 

@@ -103,7 +103,11 @@ struct extents {
     int view_capacity;
 };
 
+/* extents_ahead.c: the extent `index` is being read. */
+void view_read_ahead(struct extents *x, struct view *view, uint32_t index);
+
 /* extents.c */
+struct view *view_of(struct extents *x, int fd); /* NULL: it has none */
 /* Compaction has taken extents off this list: whoever has it open reads it again. */
 void extents_list_changed(struct extents *x, const char *path);
 

@@ -153,6 +153,8 @@ struct store_status {
 /* Asks the filesystem for its free space (cheap), retries segments that met a full disk. Call it
  * about once a second while the broker is busy, or to see whether space has returned. */
 void store_check_space(struct store *store);
+/* Closes the segments that nobody has read for a while. Call it once a second. */
+void store_close_idle_segments(struct store *store);
 void store_status(const struct store *store, struct store_status *out);
 
 /* Whether `bytes` of batches (64 more for each) would be taken now, so that a leader refuses before

@@ -58,9 +58,6 @@ struct segment;
 
 /* ---- the home thread ---- */
 
-/* Closes the segments that nobody has read for a while. Call it once a second. */
-void store_close_idle_segments(struct store *store);
-
 /* For one task; it opens no file yet. NULL: no memory. */
 struct open_segment *open_segment_take(struct store *store, struct segment *segment);
 void open_segment_give(struct open_segment *open);

@@ -352,7 +352,7 @@ void log_ops_push(struct store *store, const struct op *op); /* after log_ops_re
 void log_apply_advance(struct store *store, bool all);
 void log_apply_release(struct store *store);
 
-/* read.c */
+/* read_job.c */
 void log_reads_cancel(struct store *store, struct shard_log *log);
 /* A batch ends there: known from now on without reading, until the log is cut. */
 void log_point_note(struct shard_log *log, const struct located *at);
@@ -371,7 +371,7 @@ struct check_log {
 bool damage_parks(struct store *store, struct shard_log *log, enum status status, uint32_t tries);
 void damage_met(struct shard_log *log, uint64_t offset);
 void log_checks_cancel(struct store *store, struct shard_log *log);
-void log_reads_resume(struct store *store, struct shard_log *log, bool repaired); /* read.c */
+void log_reads_resume(struct store *store, struct shard_log *log, bool repaired); /* read_job.c */
 
 /* holes.c: what an earlier boot knew of. A file that is not good is not believed. */
 void log_holes_load(struct store *store);

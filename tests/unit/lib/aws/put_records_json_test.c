@@ -73,12 +73,13 @@ TEST(unusual_bodies_are_left_to_the_general_decoder)
 static bool takes_records(uint32_t count, int key_bytes)
 {
     static char text[200000];
-    char *at = text + sprintf(text, "{\"Records\":[");
+    int size = snprintf(text, sizeof(text), "{\"Records\":[");
     for (uint32_t i = 0; i < count; i++) {
-        at += sprintf(at, "{\"Data\":\"\",\"PartitionKey\":\"%0*d\"},", i > 0 ? key_bytes : 1, 0);
+        size += snprintf(text + size, sizeof(text) - (size_t)size,
+                         "{\"Data\":\"\",\"PartitionKey\":\"%0*d\"}%s", i > 0 ? key_bytes : 1, 0,
+                         i + 1 < count ? "," : "]}");
     }
-    at += sprintf(at - 1, "]}") - 1;
-    return is_taken(text, (size_t)(at - text));
+    return is_taken(text, (size_t)size);
 }
 
 TEST(the_limits_are_those_of_the_shapes)
