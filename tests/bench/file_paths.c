@@ -7,7 +7,7 @@
 #include "tests/support/store_fixture.h"
 #include "tests/support/test.h"
 
-enum { BATCH_RECORDS = 50, BATCH_BYTES = 5000, ROUNDS = 50, ROUND_BATCHES = 100, LIMIT = 100 };
+enum { BATCH_RECORDS = 50, BATCH_BYTES = 5000, ROUNDS = 60, ROUND_BATCHES = 80, LIMIT = 100 };
 
 static struct {
     atomic_ulong opens, reads, bytes, list_writes;
