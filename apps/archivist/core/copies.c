@@ -82,16 +82,34 @@ static enum status visit_line(struct archive_job *job, uint64_t line, uint64_t b
                : io->list_after(io->context, prefix.text, after.text, visit, visitor, &job->error);
 }
 
-enum status copies_visit(struct archive_job *job, uint64_t begin, archive_visit *visit,
-                         void *visitor)
+/* From the cluster's own line back to `oldest`; 0: to the first. */
+static enum status visit_lines(struct archive_job *job, uint64_t oldest, uint64_t begin,
+                               archive_visit *visit, void *visitor)
 {
     enum status status = STATUS_OK;
-    for (size_t age = 0; age <= job->view.old_line_count && status == STATUS_OK &&
-                         job_shard_is_in(job, job_line(&job->view, age));
+    size_t last = min_u64(line_age(&job->view, oldest), job->view.old_line_count);
+    for (size_t age = 0;
+         age <= last && status == STATUS_OK && job_shard_is_in(job, job_line(&job->view, age));
          age++) {
         status = visit_line(job, job_line(&job->view, age), begin, visit, visitor);
     }
     return status;
+}
+
+enum status copies_visit(struct archive_job *job, uint64_t begin, archive_visit *visit,
+                         void *visitor)
+{
+    return visit_lines(job, 0, begin, visit, visitor);
+}
+
+/* Each switch and takeover adds a line, and must not make the next one slower. A shard that was resumed
+ * at its tip or before has nothing beyond that tip in the lines before its head's. */
+static uint64_t oldest_line_needed(const struct archive_job *job, uint64_t from)
+{
+    const struct archive_row *row = &job->row;
+    bool is_beyond_tip = row->state == ARCHIVE_RESTORING && from >= row->tip.end &&
+                         row->resumed_end != 0 && row->resumed_end <= row->tip.end;
+    return is_beyond_tip && row->head.line != job->view.line ? row->head.line : 0;
 }
 
 /* An upload that was not committed may overlap a few later pieces, so a whole page is the margin. */
@@ -114,7 +132,8 @@ enum status copies_list(struct archive_job *job, const struct archive_head *head
     if (job->row.state != ARCHIVE_RESTORING || job->row.head.line != job->view.line) {
         out->newest = job->row.head;
     }
-    enum status status = copies_visit(job, listing_begin(head, from), note_object, out);
+    enum status status = visit_lines(job, oldest_line_needed(job, from), listing_begin(head, from),
+                                     note_object, out);
     array_sort(out->all, out->count, sizeof(*out->all), by_begin);
     return status;
 }

@@ -98,6 +98,7 @@ static enum status apply(const struct archive_change *change, struct archive_row
         controllers_changed(row);
     }
     if (change->kind == ARCHIVE_RESUME) {
+        row->resumed_end = row->tip.end;
         log_resume(row);
     }
     if (change->kind == ARCHIVE_ADOPT && change->head.line != 0 &&
