@@ -67,6 +67,8 @@ void balance_metrics(const struct controller *c, struct metrics *m);
 
 /* Nothing unless we are active, and there is an archive. */
 void archive_metrics(const struct controller *c, struct metrics *m);
+/* The site's role, and the standbys: at a standby itself, and at a primary the others. No series unless we are active. */
+void standby_metrics(const struct controller *c, struct metrics *m);
 /* The name of a running archivist that cannot read the batches of Kafka topics, or NULL. */
 const char *archive_worker_without_ordinals(const struct controller *c);
 /* Of streams and applications. */

@@ -1,8 +1,10 @@
 /* What a site reports of itself, and knows of the others (docs/internals/archive.md, A70). */
 #include <string.h>
 
+#include "base/cleanup.h"
 #include "base/config.h"
 #include "base/formats.h"
+#include "base/metrics.h"
 #include "base/minmax.h"
 #include "controller/active/standby.h"
 
@@ -119,4 +121,51 @@ void standby_describe(const struct controller *c, struct arena *arena, Weir__Arc
             out->reports[out->n_reports++] = &reports[i];
         }
     }
+}
+
+/* ---- metrics ---- */
+
+enum standby_trouble { STANDBY_IS_SILENT, STANDBY_IS_BEHIND, STANDBY_IS_UNFIT, STANDBY_TROUBLES };
+
+/* What a silent standby has last said of itself no longer counts. */
+static bool standby_has_trouble(const Weir__SiteReport *report, enum standby_trouble trouble,
+                                uint64_t now_ms)
+{
+    if (now_ms > report->silent_ms) {
+        return trouble == STANDBY_IS_SILENT;
+    }
+    return (trouble == STANDBY_IS_BEHIND && report->is_behind) ||
+           (trouble == STANDBY_IS_UNFIT && (report->obstacle[0] != '\0' || report->is_too_old));
+}
+
+void standby_metrics(const struct controller *c, struct metrics *m)
+{
+    static const struct {
+        const char *name, *help;
+    } families[STANDBY_TROUBLES] = {
+        {"weir_standby_silent", "1: that standby has stopped looking at the store."},
+        {"weir_standby_behind", "1: that standby finds nothing recent in the archive."},
+        {"weir_standby_unfit", "1: that standby could not take over, or its release is too old."},
+    };
+    AUTO(arena_release) struct arena arena = {0};
+    Weir__ArchiveStatus status = WEIR__ARCHIVE_STATUS__INIT;
+    bool is_replaced = c->active && site_is_replaced(watch_settings(c->watch));
+    metrics_one(m, "weir_site_replaced", METRIC_GAUGE,
+                "1: another site has replaced this one, which refuses writes for good.",
+                is_replaced ? 1 : 0);
+    if (c->active && !is_replaced) {
+        standby_describe(c, &arena, &status);
+    }
+    Weir__SiteReport **reports = status.own_report != NULL ? &status.own_report : status.reports;
+    size_t count = status.own_report != NULL ? 1 : status.n_reports;
+    for (enum standby_trouble trouble = 0; trouble < STANDBY_TROUBLES; trouble++) {
+        metrics_family(m, families[trouble].name, METRIC_GAUGE, families[trouble].help);
+        for (size_t i = 0; i < count; i++) {
+            if (reports[i]->role != SITE_ROLE(PRIMARY)) {
+                metrics_put(m, standby_has_trouble(reports[i], trouble, status.time_ms) ? 1 : 0,
+                            "standby", reports[i]->name, NULL);
+            }
+        }
+    }
+    m->failed |= arena.failed;
 }

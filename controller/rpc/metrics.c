@@ -136,6 +136,7 @@ static void write_work(const struct controller *c, struct metrics *m)
     scaling_metrics(c, m);
     teams_metrics(c, m);
     archive_metrics(c, m);
+    standby_metrics(c, m);
     flows_metrics(c, m);
 }
 

@@ -255,6 +255,47 @@ tests:
             exp_annotations:
               summary: 'shards wait for their restore: 8'
               description: 'They take no records until then.'
+  - name: two sites in trouble
+    interval: 1m
+    input_series:
+      - {series: 'weir_site_replaced{instance="controller-1"}', values: '0x4 1x20'}
+      - {series: 'weir_standby_silent{standby="b"}', values: '0x4 1x20'}
+      - {series: 'weir_standby_silent{standby="c"}', values: '0x24'}
+      - {series: 'weir_standby_behind{standby="c"}', values: '0x4 1x20'}
+      - {series: 'weir_standby_unfit{standby="c"}', values: '0x4 1x20'}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: WeirSiteReplaced, exp_alerts: []}
+      - eval_time: 10m
+        alertname: WeirSiteReplaced
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: another site has replaced this one
+              description: It refuses writes, and is not yet a standby of the other site.
+      - {eval_time: 9m, alertname: WeirStandbySilent, exp_alerts: []}
+      - eval_time: 10m
+        alertname: WeirStandbySilent
+        exp_alerts:
+          - exp_labels: {severity: warning, standby: b}
+            exp_annotations:
+              summary: the standby b is silent
+              description: Nothing shows that it could take over.
+      - {eval_time: 6m, alertname: WeirStandbyBehind, exp_alerts: []}
+      - eval_time: 7m
+        alertname: WeirStandbyBehind
+        exp_alerts:
+          - exp_labels: {severity: critical, standby: c}
+            exp_annotations:
+              summary: the standby c finds nothing recent in the archive
+              description: The primary is down, or a takeover would lose more than the lag of the archive.
+      - {eval_time: 14m, alertname: WeirStandbyUnfit, exp_alerts: []}
+      - eval_time: 15m
+        alertname: WeirStandbyUnfit
+        exp_alerts:
+          - exp_labels: {severity: warning, standby: c}
+            exp_annotations:
+              summary: the standby c is not ready to take over
+              description: Its own check fails, or its release is older than that of the primary.
   - name: topics in trouble
     interval: 1m
     input_series:

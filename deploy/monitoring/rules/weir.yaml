@@ -378,6 +378,38 @@ groups:
         annotations:
           summary: 'shards wait for their restore: {{ $value }}'
           description: 'They take no records until then.'
+      - alert: WeirSiteReplaced
+        # Way out: Send its clients to the other site, and take [the way back](../operating/standby.md#the-way-back).
+        expr: 'max(weir_site_replaced) > 0'
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: 'another site has replaced this one'
+          description: 'It refuses writes, and is not yet a standby of the other site.'
+      - alert: WeirStandbySilent
+        # Way out: Check its controllers, its `weir-archivist` and their way to the store. If it is gone for good, run `weirctl site forget NAME`.
+        expr: 'max by (standby) (weir_standby_silent) > 0'
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'the standby {{ $labels.standby }} is silent'
+          description: 'Nothing shows that it could take over.'
+      - alert: WeirStandbyBehind
+        # Way out: Check the primary and its archive. If the primary is lost, [take over](../operating/standby.md#after-a-disaster).
+        expr: 'max by (standby) (weir_standby_behind) > 0'
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: 'the standby {{ $labels.standby }} finds nothing recent in the archive'
+          description: 'The primary is down, or a takeover would lose more than the lag of the archive.'
+      - alert: WeirStandbyUnfit
+        # Way out: `weirctl site status` gives the reason. Upgrade a standby before its primary.
+        expr: 'max by (standby) (weir_standby_unfit) > 0'
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'the standby {{ $labels.standby }} is not ready to take over'
+          description: 'Its own check fails, or its release is older than that of the primary.'
       - alert: WeirSubscriberBehind
         # Way out: `weirctl topic describe TOPIC --behind` shows the subscriber and its last error. Repair or unsubscribe it.
         expr: 'max(weir_topic_subscriber_behind_seconds) > 900'
