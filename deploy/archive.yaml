@@ -4,19 +4,30 @@
 #   export WEIR_ARCHIVE_ACCESS_KEY_ID=... WEIR_ARCHIVE_SECRET_ACCESS_KEY=...
 #   docker compose -f deploy/compose.yaml -f deploy/archive.yaml up -d
 #
-# Streams that are not encrypted are left out, unless WEIR_ARCHIVE_ALLOW_CLEAR is true. A restore also needs the volumes
-# authority and controller-certificates, which has the cluster key: keep copies of them elsewhere.
+# Streams that are not encrypted are left out, unless WEIR_ARCHIVE_ALLOW_CLEAR is true. A restore also needs the CA and the
+# cluster key, so keep this file elsewhere, and secret:
+#
+#   docker compose -f deploy/compose.yaml run --rm -T certificates certificates --export >weir.keys
+#
+# On a second machine, import that file, and add WEIR_ARCHIVE_STANDBY=b for a standby (docs/operating/standby.md).
 services:
-  # Sets the archive up, and ends. Each `up` applies the variables again.
+  certificates:
+    environment:
+      WEIR_ARCHIVE_STANDBY: ${WEIR_ARCHIVE_STANDBY:-}
+
+  # Applies the variables whenever they have changed, and is healthy then. It stays, as `up --wait` fails if a service ends.
   archive:
     image: ${WEIR_IMAGE:-weir}
-    command: [archive]
+    command: [archive, --stay]
     restart: on-failure:3
     read_only: true
     tmpfs: ["/run/weir:uid=7311,gid=7311,mode=0700", "/tmp"]
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
-    healthcheck: {disable: true}
+    healthcheck:
+      test: ["CMD", "test", "-e", "/run/weir/archive.done"]
+      interval: 5s
+      start_period: 10m
     depends_on:
       certificates: {condition: service_completed_successfully}
     environment:
@@ -29,6 +40,7 @@ services:
       WEIR_ARCHIVE_LAG: ${WEIR_ARCHIVE_LAG:-}
       WEIR_ARCHIVE_KEEP: ${WEIR_ARCHIVE_KEEP:-}
       WEIR_ARCHIVE_ALLOW_CLEAR: ${WEIR_ARCHIVE_ALLOW_CLEAR:-false}
+      WEIR_ARCHIVE_STANDBY: ${WEIR_ARCHIVE_STANDBY:-}
       AWS_ACCESS_KEY_ID: ${WEIR_ARCHIVE_ACCESS_KEY_ID:?the access key for the store}
       AWS_SECRET_ACCESS_KEY: ${WEIR_ARCHIVE_SECRET_ACCESS_KEY:?its secret}
     networks: [weir]

@@ -66,6 +66,7 @@ services:
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
     network_mode: none
+    logging: {driver: json-file} # --export prints keys, which must reach no log collector
     healthcheck: {disable: true}
     environment:
       WEIR_CERT_HOSTS: localhost,127.0.0.1,172.30.73.11,172.30.73.12,172.30.73.13,172.30.73.21,172.30.73.22,172.30.73.23,${WEIR_HOST:-localhost}

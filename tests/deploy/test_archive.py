@@ -55,10 +55,10 @@ def test_compose(started, store):
     tools = yaml.safe_load((DEPLOY / "compose.yaml").read_text())["services"]["tools"]
     assert (service["volumes"], service["environment"]["WEIR_CONTROLLERS"]) == (tools["volumes"], tools["environment"]["WEIR_CONTROLLERS"])
     for wrong, reason in ({"ALLOW_CLEAR": "yes"}, "true or false"), ({"LAG": "soon"}, "--lag"):
-        result = enter(started, service["command"], variables(**wrong))
+        result = enter(started, ["archive"], variables(**wrong))
         assert result.returncode != 0 and reason in result.stderr
     for lag in "5s", "1s":
-        result = enter(started, service["command"], variables(LAG=lag))
+        result = enter(started, ["archive"], variables(LAG=lag))
         assert result.returncode == 0, result.stderr
     expect_all_archived(started, store, "my site")
 

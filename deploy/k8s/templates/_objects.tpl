@@ -30,7 +30,7 @@ data:
 {{- end }}
 {{- end }}
 
-{{- /* (root): sets the archive up, with the administrator's certificate. The workers bring the store's credentials. */}}
+{{- /* (root): sets the archive up or follows it, with the administrator's certificate. The workers bring the store's credentials. */}}
 {{- define "weir.archiveJob" }}
 {{- with .Values.archive }}
 {{- $store := get ($.Values.storeCredentials | default dict) .target | required "archive.target must be a name in storeCredentials" }}
