@@ -2,7 +2,6 @@
  * so: an archive of one day can share the stream of topics that have none. */
 #include "base/cleanup.h"
 #include "controller/active/topic_space.h"
-#include "controller/state/db/topics.h"
 
 enum { ARCHIVES_ROWS_PER_LOOK = 2000 };
 

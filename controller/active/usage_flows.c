@@ -3,7 +3,6 @@
 #include "controller/active/active.h"
 #include "controller/active/usage.h"
 #include "controller/state/db/owner.h"
-#include "controller/state/db/topics.h"
 #include "controller/state/db/usage.h"
 #include "lib/usage/owner.h"
 #include "proto/schema/command_version.h"

@@ -183,8 +183,8 @@ def test_a_teams_quotas_and_usage(kafka, cluster):
 
     def used():
         report = attempt(lambda: cluster.json("weirctl", "usage", "--from", "1d", "--team", team)) or {"rows": []}
-        return [(row["put_bytes"], row["put_records"]) for row in report["rows"]]
-    wait_for("plain bytes are counted", 30, lambda: used() == [(100 * KIB * len(responses), 2 * len(responses))])
+        return [(row["put_bytes"], row["put_records"], row["payload_units"]) for row in report["rows"]]
+    wait_for("plain bytes are counted", 30, lambda: used() == [(100 * KIB * len(responses), 2 * len(responses), 4 * len(responses))])
     cluster.run("weirctl", "team", "set", team, "--write-bytes", "none", "--stored-bytes", "10KiB")
     refused = wait_for("the team is full", 30, lambda: (result := result_of(send(connection, topic, batch)())).error_code and result)
     assert refused.error_code == E.KAFKA_STORAGE_ERROR and team in refused.error_message

@@ -256,7 +256,7 @@ def test_an_upgrade_makes_no_team_full(bin_dir):
         put_visits(cluster, source := start_grouping(cluster, team, "2+2"), 0, 1)
         wait_for("it has its tasks", 60, lambda: task_count(cluster, team) == 4)
         put_visits(cluster, source, 1, 1000)
-        for name in cluster.names():
+        for name in *cluster.names(), "analyst-1":
             cluster.local("restart", name, "--bin", bin_dir)
         cluster.env["PATH"] = f"{bin_dir}:{cluster.env['PATH']}"
 
