@@ -130,7 +130,7 @@ def test_debezium_keeps_iceberg_tables_equal_to_their_source(cluster, admin, kaf
         assert lakehouse.agreed_rows(f"shop.{form}") == in_order(database.rows("SELECT id, n, customer, total::text FROM orders"))
 
 
-def test_a_tombstone_that_has_lost_its_key_is_rejected(cluster, kafka, database):
+def test_a_tombstone_deletes_by_a_long_key_but_not_by_a_binary_one(cluster, kafka, database):
     rig, digest, long = Rig(cluster), "sha256:" + "0" * 64, "k" * 300
     rig.ctl("target", "create", "db", "--postgres", database.url)
     cluster.create("images", shards=1)
@@ -143,8 +143,8 @@ def test_a_tombstone_that_has_lost_its_key_is_rejected(cluster, kafka, database)
     for key in long, b"\xff", "short":
         producer.produce("users", None, key)
     assert producer.flush(60) == 0
-    rig.wait("users", lambda: (database.rows("TABLE users"), len(rig.errors("users"))), ([{"id": long}], 2))
-    assert all("Kafka key is binary or too long" in line for line in rig.lines("users-errors"))
+    rig.wait("users", lambda: (database.rows("TABLE users"), len(rig.errors("users"))), ([], 1))
+    assert all("its key is binary" in line for line in rig.lines("users-errors"))
 
     cluster.run("weir", "put", "images", "--key", digest, stdin="null\n")  # no topic, so that is its real key
     rig.wait("images", lambda: (database.rows("TABLE images"), rig.errors("images")), ([], []))
