@@ -137,6 +137,7 @@ static void look_at_processes(struct judge *judge, const struct processes *proce
         if (answers) {
             look_at_metrics(judge, ask->name, answer->text);
             judge_resources(judge, ask->name, answer->text);
+            judge_loops(judge, ask->name, answer->text);
             judge_identity(judge, ask->name, answer->text);
         }
     }

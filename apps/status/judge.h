@@ -18,6 +18,8 @@ void judge_process(struct judge *judge, const char *name, const char *host, unsi
                    const struct weir_process_answer *answer);
 /* Descriptors, inodes, a controller's disk and the shards that streams lack, by a process's metrics. */
 void judge_resources(struct judge *judge, const char *name, const char *metrics);
+/* An event loop that is saturated while others idle, by a broker's metrics. */
+void judge_loops(struct judge *judge, const char *name, const char *metrics);
 /* Data in memory or on a network file system, unless it is a trial cluster on one machine. */
 void judge_filesystems(struct judge *judge, const struct weir_process_ask *asks,
                        const struct weir_process_answer *answers, size_t count);

@@ -27,8 +27,8 @@ static const struct config_key keys[] = {
     KEY("data-dir", CONFIG_STRING, data_dir, NULL,
         "directory for the journal and segments, or one per disk, separated by commas; created if "
         "its parent exists"),
-    KEY("groups-per-dir", CONFIG_U32, groups_per_dir, "1",
-        "groups of replicas in each data directory, each with its own journal and on one event loop"),
+    KEY("groups-per-dir", CONFIG_STRING, groups_per_dir, "1",
+        "groups of replicas in each data directory, each with its own journal and on one event loop; auto: a new directory on a fast disk gets up to one per loop, and an existing one keeps its groups"),
     KEY("loops", CONFIG_STRING, loops, "1",
         "event loops, 1 to 64; auto: one per core that the process may use, and at most one per 256MiB of memory"),
     KEY("zone", CONFIG_STRING, zone, NULL,
@@ -54,7 +54,7 @@ static const struct config_key keys[] = {
         "memory for the newest part of the journal, a power of two"),
     KEY("cache-bytes", CONFIG_STRING, cache_bytes, "auto",
         "leader's cache of large batches for lagging readers; auto: 1/16 of memory, at most "
-        "256MiB, and 0 with less than 1GiB"),
+        "256MiB per loop, and 0 with less than 1GiB"),
     KEY("metrics-history", CONFIG_DURATION, metrics_history_ms, "24h",
         "how long metrics stay in memory for CloudWatch and the console, from 1m to 24h"),
     KEY("queue-cache-bytes", CONFIG_BYTES, queue_cache_bytes, "64MiB",
@@ -227,14 +227,26 @@ uint32_t server_config_loops(const struct server_config *config)
     return is_number && count <= SERVER_LOOPS_MAX ? count : 0;
 }
 
+uint32_t server_config_groups(const struct server_config *config)
+{
+    uint32_t count = 1;
+    struct error why;
+    bool is_valid =
+        strcmp(config->groups_per_dir, "auto") == 0 ||
+        config_value_parse(CONFIG_U32, config->groups_per_dir, &count, &why) == STATUS_OK;
+    return is_valid && count <= DISKS_MAX ? count : 0;
+}
+
 NODISCARD static enum status check_threads(const struct server_config *c, struct error *error)
 {
     if (server_config_loops(c) == 0) {
         return error_set(error, STATUS_INVALID, "loops: '%s' is not auto or a number from 1 to %d",
                          c->loops, SERVER_LOOPS_MAX);
     }
-    if (c->groups_per_dir == 0 || c->groups_per_dir > DISKS_MAX) {
-        return error_set(error, STATUS_INVALID, "groups-per-dir: not 1 to %d", DISKS_MAX);
+    if (server_config_groups(c) == 0) {
+        return error_set(error, STATUS_INVALID,
+                         "groups-per-dir: '%s' is not auto or a number from 1 to %d",
+                         c->groups_per_dir, DISKS_MAX);
     }
     return STATUS_OK;
 }

@@ -254,12 +254,19 @@ static void on_connection(void *context, uint32_t index, int fd)
     }
 }
 
+/* Storing takes about a third of the work of a put. So where few loops have groups, those are the
+ * busiest even without HTTP connections. */
 enum status aws_listen(struct server *s, struct error *error)
 {
+    enum { LOOPS_PER_SPARED_GROUP = 4 };
+    bool has_few_groups = s->group_count * LOOPS_PER_SPARED_GROUP <= s->loop_count;
     enum status status = STATUS_OK;
     for (uint32_t i = 0; status == STATUS_OK && i < s->aws_port_count; i++) {
         struct aws_port *at = &s->aws_ports[i];
         status = net_port_open(s->pool, at->host, at->number, on_connection, at, &at->port, error);
+        if (status == STATUS_OK && has_few_groups) {
+            net_port_spare_loops(at->port, s->group_count);
+        }
     }
     return status;
 }

@@ -1,5 +1,6 @@
 /* The life of one event loop's parts. */
 #include "base/buf_pool.h"
+#include "base/clock.h"
 #include "base/tick.h"
 #include "broker/server/dev_port.h"
 #include "broker/server/server_internal.h"
@@ -79,6 +80,8 @@ static void on_housekeeping(struct net_timer *timer)
     if (l != l->server->control) {
         loop_take_state(l);
     }
+    busy_note(&l->busy,
+              (struct busy_sample){clock_steady_us(), clock_read_us(CLOCK_THREAD_CPUTIME_ID)});
     history_tick(l->history, health_cluster_ms(&l->time));
     loop_report_teams(l);
     key_uses_run(&l->key_uses, uplink_controller(l), health_cluster_ms(&l->time));

@@ -38,12 +38,21 @@ NODISCARD static enum status parse_size(const char *key, const char *text, uint6
     return STATUS_OK;
 }
 
-/* Small containers have been sized without it. */
-static uint64_t auto_cache_bytes(void)
+/* Small containers have been sized without it. A loop writes its part in about a second, and a broker
+ * with one loop often shares its machine. */
+static uint64_t auto_cache_bytes(uint32_t loops)
 {
-    enum { MEMORY_MIN = 1 << 30, PART = 16, CACHE_MAX = 256 << 20 };
+    enum { MEMORY_MIN = 1 << 30, PART = 16, CACHE_PER_LOOP = 256 << 20 };
     uint64_t memory = process_memory_bytes("");
-    return memory < MEMORY_MIN ? 0 : min_u64(memory / PART, CACHE_MAX);
+    return memory < MEMORY_MIN ? 0 : min_u64(memory / PART, (uint64_t)loops * CACHE_PER_LOOP);
+}
+
+static uint32_t fitted_groups(const struct server_config *config)
+{
+    return strcmp(config->groups_per_dir, "auto") != 0
+               ? 0
+               : disks_fit_to_machine(server_config_loops(config), process_memory_bytes(""),
+                                      config->ring_bytes);
 }
 
 static void trace_store(const struct group_disk *group)
@@ -80,7 +89,7 @@ enum status server_open_disks(struct server *s, struct error *error)
     options.buffered = !config->direct_io;
     options.direct_bytes = config->direct_io ? options.direct_bytes : 0;
     options.reserve_bytes = UINT64_MAX;
-    options.cache_bytes = auto_cache_bytes();
+    options.cache_bytes = auto_cache_bytes(server_config_loops(config));
     enum status status =
         parse_size("disk-reserve", config->disk_reserve, &options.reserve_bytes, error);
     if (status == STATUS_OK) {
@@ -88,13 +97,16 @@ enum status server_open_disks(struct server *s, struct error *error)
     }
     if (status == STATUS_OK) {
         const struct disks_options all = {.data_dirs = config->data_dir,
-                                          .groups_per_dir = config->groups_per_dir,
-                                          .store = options};
+                                          .groups_per_dir = server_config_groups(config),
+                                          .store = options,
+                                          .fitted_groups = fitted_groups(config)};
         status = disks_open(&all, &s->disks, error);
     }
     if (status != STATUS_OK) {
         return status;
     }
+    trace(TRACE_INFO, "server", "the cache of large batches takes up to %llu MiB",
+          (unsigned long long)(options.cache_bytes >> 20));
     s->boot = s->disks->boot;
     s->group_count = s->disks->count;
     s->presence = presence_new(s->disks->count);

@@ -250,12 +250,26 @@ static void write_round_trips(const struct server *s, struct metrics *m)
     }
 }
 
+static void write_loop_loads(const struct server *s, struct metrics *m)
+{
+    metrics_one(m, "weir_disk_groups", METRIC_GAUGE,
+                "Groups that were opened, in all data directories.", s->group_count);
+    metrics_family(m, "weir_loop_busy_ratio", METRIC_GAUGE,
+                   "Share of a core that the event loop used in the last ten seconds.");
+    for (uint32_t i = 0; i < s->loop_count; i++) {
+        char number[12];
+        (void)snprintf(number, sizeof(number), "%u", i + 1);
+        metrics_put(m, s->loops[i].busy.permille / 1000.0, "loop", number, NULL);
+    }
+}
+
 static void write_metrics(void *context, struct metrics *m)
 {
     struct server *s = context;
     metrics_one(m, "weir_loops", METRIC_GAUGE, "Event loops that serve clients.", s->loop_count);
     metrics_one(m, "weir_lock_waits_total", METRIC_COUNTER,
                 "Times that an event loop found a shared lock taken.", (double)lock_waits());
+    write_loop_loads(s, m);
     write_aws_ports(s, m);
     kafka_ports_write_metrics(s, m);
     write_round_trips(s, m);
@@ -265,6 +279,7 @@ static void write_metrics(void *context, struct metrics *m)
 
 static void write_summary(void *context, struct metrics *m)
 {
+    write_loop_loads(context, m);
     write_aws_ports(context, m);
     kafka_ports_write_metrics(context, m);
     write_round_trips(context, m);

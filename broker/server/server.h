@@ -10,8 +10,8 @@ struct config_spec;
 enum { SERVER_LOOPS_MAX = 64 };
 
 struct server_config {
-    uint32_t id, groups_per_dir;
-    char *loops;
+    uint32_t id;
+    char *loops, *groups_per_dir;
     char *data_dir, *zone, *controllers;
     char *listen_host, *advertised_host;
     uint16_t listen_port, advertised_port;
@@ -77,6 +77,8 @@ void server_config_release(struct server_config *config);
 
 /* 1 to SERVER_LOOPS_MAX; 0: the key `loops` is not valid. */
 uint32_t server_config_loops(const struct server_config *config);
+/* 1 to DISKS_MAX, and 1 for auto; 0: the key `groups-per-dir` is not valid. */
+uint32_t server_config_groups(const struct server_config *config);
 
 /* What keys there are. */
 const struct config_spec *server_config_spec(void);

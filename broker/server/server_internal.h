@@ -19,6 +19,7 @@
 #include "broker/gateway/gateway.h"
 #include "broker/queue/leader/ledgers.h"
 #include "broker/queue/relay/relay.h"
+#include "broker/server/busy.h"
 #include "broker/server/counts.h"
 #include "broker/server/doubts.h"
 #include "broker/server/entrances.h"
@@ -142,6 +143,7 @@ struct server_loop {
     struct net_listener *listener;
     struct caller caller, *own; /* of sessions; of calls that this broker makes itself */
     struct net_timer housekeeping;
+    struct busy busy;
     struct error error; /* of a visit */
     bool image_known;   /* the image is as new as our first registration, or newer */
     bool closing;

@@ -36,6 +36,8 @@ typedef void net_connection_fn(void *context, uint32_t index, int fd);
 NODISCARD enum status net_port_open(struct net_pool *pool, const char *host, uint16_t port,
                                     net_connection_fn *on_connection, void *context,
                                     struct net_port **out, struct error *error);
+/* The first `count` loops get no further connections of this port. It is less than their number. */
+void net_port_spare_loops(struct net_port *port, uint32_t count);
 uint16_t net_port_number(const struct net_port *port);
 void net_port_close(struct net_port *port); /* NULL is fine */
 

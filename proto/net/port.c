@@ -11,7 +11,8 @@ struct net_port {
     struct net_pool *pool;
     net_connection_fn *on_connection;
     void *context;
-    uint32_t next; /* loops with equally many connections take turns */
+    uint32_t next;   /* loops with equally many connections take turns */
+    uint32_t spared; /* the first so many loops get none */
 };
 
 struct handover {
@@ -32,13 +33,14 @@ static void on_handover(struct net_mail *mail)
 
 static struct pool_member *least_connected(struct net_port *port)
 {
-    const struct net_pool *pool = port->pool;
-    struct pool_member *best = &pool->members[port->next % pool->count];
-    for (uint32_t i = 1; i < pool->count; i++) {
-        struct pool_member *member = &pool->members[(port->next + i) % pool->count];
+    struct pool_member *members = port->pool->members + port->spared;
+    uint32_t count = port->pool->count - port->spared;
+    struct pool_member *best = &members[port->next % count];
+    for (uint32_t i = 1; i < count; i++) {
+        struct pool_member *member = &members[(port->next + i) % count];
         best = member->connections < best->connections ? member : best;
     }
-    port->next = best->index + 1;
+    port->next = best->index - port->spared + 1;
     return best;
 }
 
@@ -92,6 +94,12 @@ enum status net_port_open(struct net_pool *pool, const char *host, uint16_t port
         *out = p;
     }
     return status;
+}
+
+void net_port_spare_loops(struct net_port *port, uint32_t count)
+{
+    CHECK(count < port->pool->count);
+    port->spared = count;
 }
 
 uint16_t net_port_number(const struct net_port *port)

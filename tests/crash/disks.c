@@ -30,7 +30,7 @@ static struct disks *start(const struct run *r, uint32_t dirs, uint32_t groups_p
 {
     char names[2 * DISK_PATH_BYTES];
     (void)snprintf(names, sizeof(names), dirs == 1 ? "%s/a" : "%s/a, %s/b", r->f.dir, r->f.dir);
-    const struct disks_options options = {names, groups_per_dir, r->f.options};
+    const struct disks_options options = {names, groups_per_dir, r->f.options, 0};
     struct disks *disks = NULL;
     struct error error;
     if (disks_open(&options, &disks, &error) != STATUS_OK) {

@@ -261,6 +261,7 @@ static enum status make_broker(struct job *job, const char *dir, const struct ma
                    "zone = host-%u\ncontrollers = %s\n"
                    "# The address under which brokers and clients reach this broker.\n"
                    "advertised-host = %s\ndata-dir = /var/lib/weir/broker\nloops = auto\n"
+                   "groups-per-dir = auto\n"
                    "ca-file = /etc/weir/ca.crt\ncert-file = /etc/weir/%s.crt\n"
                    "key-file = /etc/weir/%s.key\nkinesis-listen-port = %d\n" METRICS_LINES,
                    machine->id, machine->id, job->controllers, host, name, name, AWS_PORT,

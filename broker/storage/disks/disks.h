@@ -17,6 +17,9 @@ struct disks_options {
     const char *data_dirs;      /* separated by commas */
     uint32_t groups_per_dir;    /* at least 1; further groups that exist are opened too */
     struct store_options store; /* for every group; cache_bytes is divided among them */
+    /* Above 1: the groups of all directories together may be raised to so many, but only in new
+     * directories, and only if their disks are large and fast enough (fit.h). */
+    uint32_t fitted_groups;
 };
 
 struct group_disk {
@@ -51,6 +54,10 @@ struct disks {
     uint64_t stamps[DISKS_MAX], reported_stamps[DISKS_MAX];
     Weir__DiskStatus *statuses[DISKS_MAX];
 };
+
+/* For fitted_groups: the groups that a broker's loops and memory are enough for, 1 to 16. For example,
+ * 8 loops get 8 groups with 8 GiB, and 3 with 2 GiB. Pure. */
+uint32_t disks_fit_to_machine(uint32_t loops, uint64_t memory_bytes, uint64_t ring_bytes);
 
 /* Opens every group under one new boot id. Blocks. A group that is damaged, inaccessible or restored
  * from a copy is logged and left out, unless no other one opens. Errors are those of store_open(),

@@ -1,6 +1,7 @@
 /* A start in three steps: read all identities and rosters, raise the boot id of each usable group
  * and recover it, then write the rosters. No roster is ever ahead of a disk, so a crash at any point
  * makes none look restored. */
+#include <errno.h>
 #include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,6 +13,7 @@
 #include "base/minmax.h"
 #include "base/text.h"
 #include "base/trace.h"
+#include "broker/storage/disks/fit.h"
 #include "broker/storage/disks/given_up.h"
 #include "broker/storage/disks/roster.h"
 #include "lib/identity/identity.h"
@@ -28,6 +30,22 @@ static int note_group(void *context, const char *name)
         exists[number] = true;
     }
     return 0;
+}
+
+static int note_use(void *context, const char *name)
+{
+    bool *is_used = context;
+    *is_used = strcmp(name, "identity") == 0 || strcmp(name, "shards") == 0 ||
+               number_behind(name, "group-") > 1;
+    return *is_used;
+}
+
+/* A directory that cannot be listed may be in use. */
+static bool is_unused(const struct disks *disks, const char *dir)
+{
+    bool is_used = false;
+    int result = disks->files->list(disks->files->context, dir, note_use, &is_used);
+    return !is_used && (result >= 0 || result == -ENOENT);
 }
 
 static bool is_inside(const char *path, const char *dir)
@@ -68,7 +86,8 @@ NODISCARD static enum status add_group(struct disks *disks, const char *dir, uin
 
 /* Lowering groups-per-dir on all brokers must not lose the replicas of the higher groups. */
 NODISCARD static enum status add_directory(struct disks *disks, const char *name, size_t length,
-                                           uint32_t groups, struct error *error)
+                                           uint32_t groups, uint32_t new_groups,
+                                           struct error *error)
 {
     enum { NAME_BYTES_MAX = 200 };
     if (length == 0 || length > NAME_BYTES_MAX) {
@@ -83,6 +102,7 @@ NODISCARD static enum status add_directory(struct disks *disks, const char *name
     bool exists[DISKS_MAX + 1] = {false};
     (void)disks->files->list(disks->files->context, dir, note_group, exists);
     enum status status = check_separate(disks, dir, error);
+    groups = new_groups > groups && is_unused(disks, dir) ? new_groups : groups;
     for (uint32_t n = 1; status == STATUS_OK && (n <= groups || n <= DISKS_MAX); n++) {
         if (n <= groups || exists[n]) {
             status = add_group(disks, dir, n, error);
@@ -91,13 +111,15 @@ NODISCARD static enum status add_directory(struct disks *disks, const char *name
     return status;
 }
 
+/* A directory that was never used gets `new_groups`. */
 NODISCARD static enum status list_groups(struct disks *disks, const struct disks_options *options,
-                                         struct error *error)
+                                         uint32_t new_groups, struct error *error)
 {
     const char *at = options->data_dirs;
+    disks->total = 0;
     struct stat existing; /* earlier releases allowed commas in the name */
     if (strchr(at, ',') == NULL || stat(at, &existing) == 0) {
-        return add_directory(disks, at, strlen(at), options->groups_per_dir, error);
+        return add_directory(disks, at, strlen(at), options->groups_per_dir, new_groups, error);
     }
     for (;;) {
         at += strspn(at, " \t");
@@ -109,12 +131,49 @@ NODISCARD static enum status list_groups(struct disks *disks, const struct disks
             return error_set(error, STATUS_INVALID, "data-dir: a comma too many in '%s'",
                              options->data_dirs);
         }
-        enum status status = add_directory(disks, at, length, options->groups_per_dir, error);
+        enum status status =
+            add_directory(disks, at, length, options->groups_per_dir, new_groups, error);
         if (status != STATUS_OK || at[end] == '\0') {
             return status;
         }
         at += end + 1;
     }
+}
+
+/* The groups that are listed for the directory whose first group is at `first`. */
+static uint32_t groups_from(const struct disks *disks, uint32_t first)
+{
+    uint32_t end = first + 1;
+    while (end < disks->total && is_inside(disks->disk[end].path, disks->disk[first].path)) {
+        end++;
+    }
+    return end - first;
+}
+
+/* Every group gets equally many replicas, so all new directories get the same number of groups. Beside
+ * directories that are in use, that is at most the number of the one with the fewest. */
+static uint32_t fit_new_directories(const struct disks *disks, const struct disks_options *options)
+{
+    uint32_t unused = 0, fewest = DISKS_MAX, room = DISKS_MAX;
+    for (uint32_t i = 0; i < disks->total; i += groups_from(disks, i)) {
+        if (is_unused(disks, disks->disk[i].path)) {
+            unused++;
+        } else {
+            fewest = (uint32_t)min_u64(fewest, groups_from(disks, i));
+            room -= groups_from(disks, i);
+        }
+    }
+    if (unused == 0) {
+        return 1;
+    }
+    uint32_t groups = room == DISKS_MAX ? options->fitted_groups / unused
+                                        : (uint32_t)min_u64(fewest, room / unused);
+    for (uint32_t i = 0; i < disks->total; i += groups_from(disks, i)) {
+        if (is_unused(disks, disks->disk[i].path)) {
+            groups = fit_to_disk(disks->files, disks->disk[i].path, &options->store, groups);
+        }
+    }
+    return groups;
 }
 
 /* ---- what they were ---- */
@@ -357,7 +416,10 @@ enum status disks_open(const struct disks_options *options, struct disks **out, 
     }
     struct roster roster = {0};
     disks->files = options->store.disk != NULL ? options->store.disk : disk_os();
-    enum status status = list_groups(disks, options, error);
+    enum status status = list_groups(disks, options, 1, error);
+    if (status == STATUS_OK && options->fitted_groups > 1) {
+        status = list_groups(disks, options, fit_new_directories(disks, options), error);
+    }
     status = status == STATUS_OK ? disks_leave_given_up(disks, error) : status;
     status = status == STATUS_OK ? read_identities(disks, options->store, &roster, error) : status;
     status = status == STATUS_OK ? open_groups(disks, &options->store, &roster, error) : status;

@@ -73,6 +73,8 @@ struct store_options {
 /* The defaults: segments of 64 MiB, journal of at most 8 files of 64 MiB, ring of 64 MiB, blocks of
  * 1 MiB. */
 void store_options_init(struct store_options *options);
+/* What a reserve_bytes of UINT64_MAX stands for on such a file system. */
+uint64_t store_default_reserve(const struct disk_space *space);
 
 /* Opens the directory, formats it if it is empty, raises the boot id, recovers, and makes what the
  * journal held durable in segments. With a sentence in *error:

@@ -11,5 +11,4 @@ NODISCARD enum status store_load_extents(struct store *store, struct error *erro
 /* Without syncing or calling back; any state of an open that failed. */
 void store_free(struct store *store);
 
-uint64_t store_default_reserve(const struct disk_space *space);
 void log_ops_release(struct store *store);

@@ -436,3 +436,27 @@ TEST(a_far_broker_is_named_and_its_peers_are_not)
     assert_non_null(
         strstr(judge.finding[0].what, "2 brokers: a round trip to broker-2 takes 310 ms"));
 }
+
+static const char *way_out_for_loops(unsigned groups, const char *first, const char *second)
+{
+    char metrics[200];
+    (void)snprintf(metrics, sizeof(metrics),
+                   "weir_disk_groups %u\nweir_loop_busy_ratio{loop=\"1\"} %s\n"
+                   "weir_loop_busy_ratio{loop=\"2\"} %s\n",
+                   groups, first, second);
+    begin();
+    judge_loops(&judge, "broker-1", metrics);
+    return judge.count == 0 ? NULL : judge.finding[0].todo;
+}
+
+TEST(a_saturated_loop_is_named_only_beside_an_idle_one)
+{
+    assert_null(way_out_for_loops(1, "0.89", "0"));
+    assert_null(way_out_for_loops(1, "1", "0.5"));
+    assert_non_null(strstr(way_out_for_loops(1, "0.97", "0.1"), "raise groups-per-dir"));
+    assert_string_equal(judge.finding[0].code, "loop_saturated");
+    assert_non_null(
+        strstr(judge.finding[0].what, "loop-1, which uses 97 % of a core, while 1 of its 2"));
+    assert_non_null(strstr(way_out_for_loops(1, "0.1", "0.97"), "a few connections"));
+    assert_non_null(strstr(way_out_for_loops(2, "0.1", "0.97"), "split it"));
+}

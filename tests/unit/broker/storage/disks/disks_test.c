@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "tests/support/store_fixture.h"
 #include "tests/support/test.h"
 
@@ -23,7 +24,7 @@ static void stop(void)
 static enum status start(const char *dirs, uint32_t groups_per_dir)
 {
     stop();
-    return disks_open(&(struct disks_options){dirs, groups_per_dir, f.options}, &disks, &error);
+    return disks_open(&(struct disks_options){dirs, groups_per_dir, f.options, 0}, &disks, &error);
 }
 
 static void expect_start(const char *dirs, uint32_t count, uint64_t boot)
@@ -184,4 +185,96 @@ TEST_IN(set_up, tear_down, a_list_in_quotes_creates_no_directory)
     assert_int_equal(start("\"a,b\"", 1), STATUS_INVALID);
     assert_int_equal(start("a, 'b'", 1), STATUS_INVALID);
     assert_int_not_equal(access("b\"", F_OK), 0);
+}
+
+/* ---- groups-per-dir = auto ---- */
+
+#define GIB ((uint64_t)1 << 30)
+
+TEST(groups_follow_the_loops_within_the_memory)
+{
+    enum { RING = 64 << 20 };
+    assert_int_equal(disks_fit_to_machine(1, 64 * GIB, RING), 1);
+    assert_int_equal(disks_fit_to_machine(8, 8 * GIB, RING), 8);
+    assert_int_equal(disks_fit_to_machine(8, 2 * GIB, RING), 3);
+    assert_int_equal(disks_fit_to_machine(8, 8 * GIB, GIB), 1);
+    assert_int_equal(disks_fit_to_machine(2, GIB, RING), 1);       /* Compose */
+    assert_int_equal(disks_fit_to_machine(1, 384 << 20, RING), 1); /* the chart */
+    assert_int_equal(disks_fit_to_machine(64, 256 * GIB, RING), 16);
+}
+
+static struct {
+    uint64_t journals; /* that 5 % of the free space hold */
+    uint64_t sync_ms;
+} device;
+
+static int device_space(void *context, const char *path, struct disk_space *out)
+{
+    (void)context;
+    (void)path;
+    out->free_bytes =
+        GIB + device.journals * 20 * f.options.journal_file_bytes * f.options.journal_files;
+    out->total_bytes = out->free_bytes;
+    return 0;
+}
+
+static int device_sync(void *context, int fd)
+{
+    (void)context;
+    (void)fd;
+    if (device.sync_ms > 0) {
+        clock_sleep_ms(device.sync_ms);
+    }
+    return 0;
+}
+
+static uint32_t start_fitted(const char *dirs, uint32_t groups)
+{
+    static struct disk files;
+    stop();
+    files = *disk_os();
+    files.space = device_space;
+    files.sync = device_sync;
+    struct disks_options options = {dirs, 1, f.options, groups};
+    options.store.disk = &files;
+    options.store.reserve_bytes = GIB;
+    assert_int_equal(disks_open(&options, &disks, &error), STATUS_OK);
+    assert_int_equal(disks->count, disks->total);
+    return disks->count;
+}
+
+TEST_IN(set_up, tear_down, only_a_new_directory_is_fitted)
+{
+    device.journals = 100;
+    device.sync_ms = 0;
+    shell("mkdir -p mounted/lost+found");
+    assert_int_equal(start_fitted("mounted", 3), 3);
+    assert_int_not_equal(access("mounted/sync-test.tmp", F_OK), 0);
+    assert_int_equal(start_fitted("mounted", 8), 3);
+    assert_int_equal(start_fitted("mounted", 1), 3);
+    expect_start("old", 1, 1);
+    assert_int_equal(start_fitted("old", 8), 1);
+}
+
+TEST_IN(set_up, tear_down, new_directories_get_equally_many_groups)
+{
+    device.journals = 100;
+    device.sync_ms = 0;
+    assert_int_equal(start_fitted("a,b", 5), 4);
+    assert_int_equal(start_fitted("c,a,b", 5), 6); /* an added disk */
+    shell("rm -r a");
+    assert_int_equal(start_fitted("c,a,b", 5), 6); /* a replaced disk */
+    assert_int_equal(start_fitted("x,y,z", 2), 3);
+}
+
+TEST_IN(set_up, tear_down, a_small_or_slow_disk_gets_fewer_groups)
+{
+    device.journals = 2;
+    device.sync_ms = 0;
+    assert_int_equal(start_fitted("small", 8), 2);
+    device.journals = 1;
+    assert_int_equal(start_fitted("tiny", 8), 1);
+    device.journals = 100;
+    device.sync_ms = 1;
+    assert_int_equal(start_fitted("slow", 8), 1);
 }
