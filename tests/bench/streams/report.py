@@ -50,9 +50,9 @@ def summary(row):
     return ", ".join(f"{figure} {number(row[figure])}" for figure in WORKLOADS[row["workload"]][1])
 
 
-def print_table(title, figures, systems):
+def print_table(title, figures, systems, over):
     print(f"\n{title:26}{'limit':18}" + "".join(f"{figure:48}" for figure in figures).rstrip())
-    first = next(iter(systems.values()))
+    first = systems.get(over) or next(iter(systems.values()))
     for system, rows in systems.items():
         line = f"  {system:24}{pairs.limits(rows):17} "
         for figure in figures:
@@ -62,11 +62,11 @@ def print_table(title, figures, systems):
         print(line.rstrip())
 
 
-def print_tables(rows):
-    """Each cell has the median and the range, and then those of the ratios to the first system in the same turn."""
+def print_tables(rows, over):
+    """Each cell has the median and the range, and then those of the ratios in the same turn: to the system `over`, or else to the first."""
     for workload, of_workload in grouped(rows, "workload").items():
         for value, of_value in grouped(of_workload, "value").items():
-            print_table(f"{workload} {value or ''}", WORKLOADS[workload][1], grouped(of_value, "system"))
+            print_table(f"{workload} {value or ''}", WORKLOADS[workload][1], grouped(of_value, "system"), over)
     print()
     pairs.print_machine(rows)
 

@@ -6,7 +6,8 @@ import urllib.request
 import peers
 from cluster import need_program
 
-KINESIS_WORKLOADS = ("floor", "put-records", "put-record", "get-records", "fan-out")
+KINESIS_WORKLOADS = ("floor", "put-records", "put-record", "get-records", "fan-out", "small-reads")
+RESTARTING_WORKLOADS = ("restarted", "small-reads")  # only for Weir: a restarted JVM would measure its compilers
 LIKE = {"json": "sustained", "wide": "sustained", "json-backlog": "backlog"}  # a system has both workloads, or neither
 
 
@@ -17,7 +18,7 @@ class System:
     trickling = {"batch": 1, "window": 2000}  # and those for the workload "tail"
     backlog_records = 400_000
     unsupported = ()  # names of workloads
-    has_jit = has_tls = False
+    has_jit = has_tls = can_restart_all = False
     guarantee: str  # where a record is when it is acknowledged
     generator, environment = "weir_bench_load", None  # the program that makes the load
 
@@ -26,6 +27,8 @@ class System:
         return {**self.saturating, "batch": self.saturating["batch"] * (1024 // record_bytes)}
 
     def supports(self, workload):
+        if workload in RESTARTING_WORKLOADS and not self.can_restart_all:
+            return False
         return {workload, LIKE.get(workload)}.isdisjoint(self.unsupported) and (workload not in KINESIS_WORKLOADS or self.protocol == "kinesis")
 
     def subscribing(self, stream):

@@ -16,7 +16,7 @@ from cluster import Cluster, wait_for
 from harness.site import Site
 from meter import NO_LIMITS
 
-from .kafka import Kafka
+from .kafka import CompressingKafka, Kafka
 from .system import KinesisApi, System
 
 
@@ -38,6 +38,7 @@ def shared_site(bin_dir, systems, shape):
 
 class Weir(System):
     protocol, guarantee, has_tls, site = "weir", "synced on 2 of 3", True, None
+    can_restart_all = True
 
     def __init__(self, name, bin_dir, settings=(), encrypted=False):
         self.name, self.bin, self.settings, self.encrypted = name, bin_dir, [*NO_LIMITS, *settings], encrypted
@@ -65,6 +66,13 @@ class Weir(System):
 
     def restart(self, node):
         self.cluster.local("start", f"broker-{node + 1}")
+
+    def restart_all(self, stream: str) -> None:
+        """One broker after another, as in an upgrade. The leaderships then return to where they began."""
+        for node in range(3):
+            self.cluster.local("restart", f"broker-{node + 1}")
+        self.cluster.run("weirctl", "leader", "balance")
+        self.cluster.wait_in_sync(stream)
 
     def create(self, stream, shards):
         cluster = self.cluster
@@ -161,3 +169,12 @@ class WeirKafka(Weir):
     def client_options(self, stream):
         token = msk_token(self.cluster.env["AWS_ACCESS_KEY_ID"], self.cluster.env["AWS_SECRET_ACCESS_KEY"])
         return {"token": token, "connections": Kafka.connections, "leaders": super().client_options(stream)["leaders"]}
+
+
+class CompressingWeirKafka(WeirKafka):
+    """It gets the requests of Kafka's producer that compresses."""
+
+    supports = CompressingKafka.supports
+
+    def client_options(self, stream: str) -> dict[str, object]:
+        return {**super().client_options(stream), "lz4": True}

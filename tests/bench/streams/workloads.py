@@ -13,6 +13,7 @@ from cluster import expect, wait_until
 from . import machine, pairs
 
 RECORD_BYTES, SMALL_RECORD_BYTES, SDK_RECORD_BYTES = 1024, 100, 200
+SMALL_READ_RECORDS = 100
 OVERHEAD_BYTES = 50  # no system stores more beside a record
 numbers = itertools.count()
 
@@ -134,15 +135,54 @@ def json_backlog(system, options):
     return backlog(system, options, json=True)
 
 
+def displace(system, options) -> None:
+    """Pushes all records out of the memory of the servers themselves, but not out of the page cache."""
+    with Stream(system, options) as other:
+        other.fill(1_000_000)
+    machine.settle(options.settle)
+
+
 def cold(system, options):
     """reading a backlog once from disk, after a million other records and without the page cache"""
     with Stream(system, options) as stream:
         records = stream.fill(system.backlog_records)
-        with Stream(system, options) as other:
-            other.fill(1_000_000)
-        machine.settle(options.settle)
+        displace(system, options)
         machine.evict(system.dir)
         return stream.read(records)
+
+
+def restarted(system, options) -> dict:
+    """Weir: like cold, and then again after a restart of every broker; the figures are of the second read"""
+    with Stream(system, options) as stream:
+        records = stream.fill(system.backlog_records)
+        displace(system, options)
+        machine.evict(system.dir)
+        before = stream.read(records)
+        system.restart_all(stream.name)
+        machine.settle(options.settle)
+        machine.evict(system.dir)
+        after = stream.read(records)
+        return {**after, "rate_over_before": after["records_per_s"] / before["records_per_s"],
+                "cpu_over_before": after["cpu_s_per_million"] / before["cpu_s_per_million"]}
+
+
+def small_reads(system, options) -> dict:
+    """Weir's Kinesis API: GetRecords of 100 records of 100 bytes from files in the page cache, against the brokers' cache and after a restart"""
+    def median_read() -> dict:
+        reads = [stream.read(records, record_bytes=SMALL_RECORD_BYTES, limit=SMALL_READ_RECORDS) for _ in range(3)]
+        return sorted(reads, key=lambda read: read["cpu_s_per_million"])[1]
+
+    with Stream(system, options) as stream:
+        records = stream.fill(system.backlog_records, record_bytes=SMALL_RECORD_BYTES)
+        machine.settle(options.settle)
+        cached = median_read()
+        displace(system, options)
+        from_files = median_read()
+        system.restart_all(stream.name)
+        machine.settle(options.settle)
+        after = median_read()
+        return {**from_files, "cpu_over_cached": from_files["cpu_s_per_million"] / cached["cpu_s_per_million"],
+                "cpu_after_restart": after["cpu_s_per_million"] / from_files["cpu_s_per_million"]}
 
 
 def shards(system, options, count):
@@ -240,6 +280,8 @@ WORKLOADS = {
     "json-backlog": (json_backlog, ("records_per_s", "cpu_s_per_million", "client_cores"), ()),
     "wide": (wide, ("records_per_s", "cpu_s_per_million", "written_per_byte"), ()),
     "cold": (cold, ("records_per_s", "cpu_s_per_million", "read_per_byte"), ()),
+    "restarted": (restarted, ("records_per_s", "cpu_s_per_million", "read_per_byte", "rate_over_before", "cpu_over_before"), ()),
+    "small-reads": (small_reads, ("records_per_s", "cpu_s_per_million", "cpu_over_cached", "cpu_after_restart"), ()),
     "ramp": (ramp, ("records_per_s", "p50_ms", "p99_ms"), (2_000, 10_000, 30_000, 60_000, 120_000, 240_000)),
     "shards": (shards, ("create_s", "idle_cores", "cores", "p99_ms"), (10, 100, 1000)),
     "failover": (failover, ("gap_ms", "duplicates"), ()),
