@@ -261,6 +261,17 @@ TEST_IN(set_up, tear_down, sessions_move_to_their_group_and_others_go_where_ther
     assert_memory_equal(sessions, ((unsigned[]){2, 0, 2}), sizeof(sessions));
 }
 
+TEST_IN(set_up, tear_down, a_spared_loop_gets_only_the_sessions_of_its_group)
+{
+    unsigned sessions[LOOPS] = {0};
+    net_port_spare_loops(w.port, 1);
+    for (int i = 0; i < 4; i++) {
+        sessions[serving_loop(connect_to(0), 0)]++;
+    }
+    assert_memory_equal(sessions, ((unsigned[]){0, 2, 2}), sizeof(sessions));
+    assert_int_equal(serving_loop(connect_to(1), 0), 0);
+}
+
 TEST_IN(set_up, tear_down, a_pipe_carries_the_caller_the_reply_and_a_cancellation)
 {
     struct session *session = connect_to(1);
