@@ -67,7 +67,7 @@ class Stream:
         return {**figures, "limit": pairs.limit_of(figures)}
 
     def fill(self, records, **load):
-        return self.load(**self.system.saturating, **load, records=records, warm_up="0s", duration="2m")["total"]
+        return self.load(**self.system.saturating, **load, records=records // self.options.shrink, warm_up="0s", duration="2m")["total"]
 
     def read(self, records, **load):
         figures = self.load(**load, produce=False, consume=True, records=records, duration="1m")
