@@ -35,6 +35,11 @@ def run_queue_seconds(pid):
     return int(Path(f"/proc/{pid}/schedstat").read_text().split()[1]) / 1e9
 
 
+def exact_cpu_seconds(pid: int) -> float:
+    """By the clock of clock_getcpuclockid(3). /proc counts in ticks of 10 ms, and a read of a backlog takes only a few dozen."""
+    return time.clock_gettime(~pid << 3 | 2)
+
+
 def sum_over(items, measure):
     total = 0
     for item in items:
@@ -52,8 +57,8 @@ def jit_seconds(pids):
 def counters(servers=(), clients=()):
     user, nice, system, _, _, irq, softirq, steal = map(int, Path("/proc/stat").read_text().split()[1:9])
     return {"seconds": time.monotonic(), "all_cpu": (user + nice + system + irq + softirq) / os.sysconf("SC_CLK_TCK"),
-            "stolen_cpu": steal / os.sysconf("SC_CLK_TCK"), "server_cpu": sum_over(servers, cpu_seconds), "client_cpu": sum_over(clients, cpu_seconds),
-            "run_queue": sum_over(servers, run_queue_seconds), **disk_counters()}
+            "stolen_cpu": steal / os.sysconf("SC_CLK_TCK"), "server_cpu": sum_over(servers, exact_cpu_seconds),
+            "client_cpu": sum_over(clients, cpu_seconds), "run_queue": sum_over(servers, run_queue_seconds), **disk_counters()}
 
 
 def calibration_ms():
