@@ -1,4 +1,5 @@
 /* A page against api_encode() of the same values. */
+#include "base/buf_pool.h"
 #include "base/rng.h"
 #include "lib/aws/record_page.h"
 #include "tests/support/test.h"
@@ -93,4 +94,24 @@ TEST(a_record_without_room_fails_the_page)
                      STATUS_NO_MEMORY);
     buf_release(&page.out);
     arena_release(&arena);
+}
+
+TEST(a_large_page_uses_the_memory_of_the_one_before)
+{
+    enum { BYTES = 1024 * 1024 };
+    const uint8_t *first = NULL;
+    buf_pool_set_limit(4 * BYTES);
+    for (size_t i = 0; i < 3; i++) {
+        struct record_page page = {0};
+        record_page_begin(&page, API_JSON);
+        record_page_reserve(&page, 1000, BYTES + i * 1000);
+        first = i == 0 ? page.out.data : first;
+        assert_ptr_equal(page.out.data, first);
+        assert_memory_equal(page.out.data, "{\"Records\":[", page.out.size);
+        buf_pool_give(&page.out);
+    }
+    struct buf kept = buf_pool_take(0, SIZE_MAX);
+    assert_ptr_equal(kept.data, first);
+    buf_release(&kept);
+    buf_pool_set_limit(0);
 }
