@@ -1,4 +1,4 @@
-"""Real serializers write with a real registry, Apicurio, and deliveries read their records: Confluent's serializers for Python, and
+"""Real serializers write with a real registry, Apicurio, and deliveries and SQL read their records: Confluent's serializers for Python, and
 Debezium with Apicurio's Avro converter. AWS Glue's serializer for Java writes with a stand-in for Glue."""
 import base64
 import contextlib
@@ -87,6 +87,13 @@ def types_of(readers, table):
     return {field["name"]: field["type"] if isinstance(field["type"], str) else field["type"]["type"] for field in schema["fields"]}
 
 
+def last_row(rig, sql):
+    """The values of a query's last row. No record may fail."""
+    done = rig.cluster.run("weir", "sql", "--until-now", "-c", sql)
+    assert ", 0 errors" in done.stderr, done.stderr
+    return list(json.loads(done.stdout.splitlines()[-1])["row"].values())
+
+
 class Topic:
     def __init__(self, kafka, apicurio):
         self.name, self.producer = kafka.create_topic(), Producer(kafka.librdkafka())
@@ -121,6 +128,8 @@ def test_confluents_avro(rig, readers, topic):
     topic.put(keys, 1, second, None)
     wait_for_rows(rig, readers, table, [{"id": 2, **row, "score": None}, {"id": 3, **row, "score": 10.0}])
     assert types_of(readers, table) == {"id": "long", "home": "struct", "born": "date", "balance": "decimal(12,3)", "score": "double"}
+    assert last_row(rig, f"""CREATE TABLE t (id BIGINT PRIMARY KEY) WITH (KAFKA_TOPIC = '{topic.name}', FORMAT = 'AVRO', REGISTRY = 'apicurio');
+        SELECT MIN(id), MAX(home->city), MAX(born), SUM(balance), SUM(score) FROM t""") == [2, "Tromsø", "1969-07-20", -25, 10]
 
 
 def protobuf_classes():
@@ -145,6 +154,9 @@ def test_confluents_protobuf(rig, readers, topic):
     table = deliver(rig, "protobuf", topic.name, "apicurio", "--unique-keys", "id")
     wait_for_rows(rig, readers, table, [{"id": "b", "share": 1.0, "at": "1970-01-02T00:00:00.000005"}])
     assert types_of(readers, table) == {"id": "string", "share": "double", "at": "timestamptz"}
+    assert last_row(rig, f"""CREATE TABLE t (id STRING PRIMARY KEY, at TIMESTAMP)
+        WITH (KAFKA_TOPIC = '{topic.name}', FORMAT = 'PROTOBUF', REGISTRY = 'apicurio');
+        SELECT MIN(id), MAX(at) FROM t""") == ["b", "1970-01-02 00:00:00.000"]
 
 
 def test_confluents_json(rig, readers, topic):
@@ -156,6 +168,8 @@ def test_confluents_json(rig, readers, topic):
     table = deliver(rig, "json", topic.name, "apicurio", "--unique-keys", "id")
     wait_for_rows(rig, readers, table, [{"id": 2, "price": 10.0}])
     assert types_of(readers, table) == {"id": "long", "price": "double"}
+    assert last_row(rig, f"""CREATE TABLE t (id INT PRIMARY KEY, price DOUBLE) WITH (KAFKA_TOPIC = '{topic.name}', FORMAT = 'JSON_SR');
+        SELECT MIN(id), SUM(price) FROM t""") == [2, 10]
 
 
 def test_apicurio_says_that_it_lacks_an_id(rig, topic):
@@ -216,6 +230,9 @@ def test_debezium_in_avro_keeps_an_iceberg_table_equal_to_its_source(rig, reader
             database.run("""UPDATE orders SET total = total + 0.5, customer = NULL WHERE id % 3 = 0; DELETE FROM orders WHERE id % 10 = 1;
                 UPDATE orders SET id = 1000 WHERE id = 2; ALTER TABLE orders ADD weight double precision; UPDATE orders SET weight = 2 WHERE id = 5""")
             wait_for_rows(rig, readers, table, database.rows(f"SELECT {columns}, weight FROM orders"))
+        proposed = rig.cluster.run("weir", "sql", "discover", stream, "--registry", "apicurio").stdout
+        [source] = database.rows("SELECT count(*) AS n, sum(total)::float AS total, min(day)::text AS day FROM orders")
+        assert last_row(rig, proposed + f'SELECT COUNT(*), SUM(total), MIN(`day`) FROM "{stream}"') == list(source.values())
 
     assert types_of(readers, table) == {"id": "int", "customer": "string", "total": "decimal(9,2)", "day": "date", "at": "timestamptz",
                                         "photo": "binary", "weight": "double"}

@@ -47,5 +47,6 @@ enum key_format topic_key_format(const struct connector *c, struct bytes name);
 void topic_declare_input(const struct connector *c, bool is_read);
 void topic_declare_output(const struct connector *c);
 
-/* The name that the column has within the key. */
-struct bytes key_field_name(const struct record_format *format, struct bytes column);
+/* Sets the writers of an output that has its key. */
+void output_add_writers(struct planner *planner, const struct statement *s,
+                        const struct plan_stream *stream, struct plan_output *output);

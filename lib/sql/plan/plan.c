@@ -352,35 +352,6 @@ static bool contains_bytes(const struct planner *planner, struct type type)
     return contains;
 }
 
-/* The value and the key each get a copy of the columns, in which those of the other are left out. */
-static void add_writers(struct planner *planner, const struct statement *s,
-                        const struct plan_stream *stream, struct plan_output *output)
-{
-    struct arena *arena = &planner->plan->arena;
-    struct record_format format = s->format;
-    size_t size = (stream->count + 1) * sizeof(struct record_column);
-    struct record_column *value = plan_take(planner, size), *key = plan_take(planner, size);
-    if (!value || !key || !output->key) {
-        return;
-    }
-    for (size_t i = 0; i < stream->count; i++) {
-        value[i] = stream->columns[i];
-        key[i].part = PART_KEY_FIELD;
-    }
-    for (size_t i = 0; i < output->key_count; i++) {
-        size_t at = output->key[i];
-        key[at] = stream->columns[at];
-        key[at].name = key_field_name(&format, key[at].name);
-        value[at].part = format.omits_key ? PART_KEY_FIELD : value[at].part;
-    }
-    format.has_raw_bytes = planner->plan->rules == SQL_RULES_1 || s->dialect != DIALECT_STANDARD;
-    output->writer = record_writer_new(arena, &format, value, stream->count);
-    if (format.key_format == KEY_FORMAT_JSON) {
-        format.kind = RECORD_JSON;
-        output->key_writer = record_writer_new(arena, &format, key, stream->count);
-    }
-}
-
 static void add_output(struct planner *planner, const struct statement *s)
 {
     struct plan *plan = planner->plan;
@@ -421,7 +392,7 @@ static void add_output(struct planner *planner, const struct statement *s)
         .format = s->format,
         .key = has_query_key ? stream->key : places_of(planner, stream, &s->names),
         .key_count = has_query_key ? stream->key_count : s->names.count};
-    add_writers(planner, s, stream, &plan->outputs[plan->output_count]);
+    output_add_writers(planner, s, stream, &plan->outputs[plan->output_count]);
     stream->outputs = &plan->outputs[plan->output_count++];
 }
 

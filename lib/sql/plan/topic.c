@@ -40,7 +40,8 @@ static struct node *column_node(const struct connector *c, const struct definiti
 
 /* ---- keys ---- */
 
-struct bytes key_field_name(const struct record_format *format, struct bytes column)
+/* The name that the column has within the key. */
+static struct bytes key_field_name(const struct record_format *format, struct bytes column)
 {
     struct bytes prefix = format->key_prefix;
     return prefix.size > 0 && column.size > prefix.size &&
@@ -442,6 +443,35 @@ static void declare_output_key(const struct connector *c)
     }
     if (count > 0 && !c->planner->failed) {
         partition_by_key_columns(c, count);
+    }
+}
+
+/* The value and the key each get a copy of the columns, in which those of the other are left out. */
+void output_add_writers(struct planner *planner, const struct statement *s,
+                        const struct plan_stream *stream, struct plan_output *output)
+{
+    struct arena *arena = &planner->plan->arena;
+    struct record_format format = s->format;
+    size_t size = (stream->count + 1) * sizeof(struct record_column);
+    struct record_column *value = plan_take(planner, size), *key = plan_take(planner, size);
+    if (!value || !key || !output->key) {
+        return;
+    }
+    for (size_t i = 0; i < stream->count; i++) {
+        value[i] = stream->columns[i];
+        key[i].part = PART_KEY_FIELD;
+    }
+    for (size_t i = 0; i < output->key_count; i++) {
+        size_t at = output->key[i];
+        key[at] = stream->columns[at];
+        key[at].name = key_field_name(&format, key[at].name);
+        value[at].part = format.omits_key ? PART_KEY_FIELD : value[at].part;
+    }
+    format.has_raw_bytes = planner->plan->rules == SQL_RULES_1 || s->dialect != DIALECT_STANDARD;
+    output->writer = record_writer_new(arena, &format, value, stream->count);
+    if (format.key_format == KEY_FORMAT_JSON) {
+        format.kind = RECORD_JSON;
+        output->key_writer = record_writer_new(arena, &format, key, stream->count);
     }
 }
 

@@ -18,9 +18,8 @@ bool shard_range_parse(const char *first, const char *last, struct shard_range *
     return true;
 }
 
-const struct record_parts *task_record_parts(const struct task_record *record,
-                                             const struct plan *plan, size_t input,
-                                             struct record_parts *room)
+struct record_parts *task_record_parts(const struct task_record *record, const struct plan *plan,
+                                       size_t input, struct record_parts *room)
 {
     if (!plan_input_needs_parts(plan, input)) {
         return NULL;

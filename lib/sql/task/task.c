@@ -324,11 +324,9 @@ void task_put(struct task *task, size_t input, const struct task_record *record)
     task->counts.records++;
     task_observer_tell_read(&task->observer, record, NULL);
     feed->record = *record;
-    struct record_parts parts;
-    struct record_sink sink = {feed->batch,  COLUMN_FIRST,
-                               &feed->texts, on_row,
-                               on_error,     feed,
-                               record->key,  task_record_parts(record, task->plan, input, &parts)};
+    struct record_parts room, *parts = task_record_parts(record, task->plan, input, &room);
+    struct record_sink sink = {feed->batch, COLUMN_FIRST, &feed->texts, on_row,
+                               on_error,    feed,         record->key,  parts};
     if (record->read) {
         record->read(record->read_context, record->data, &sink);
     } else {

@@ -33,9 +33,8 @@ struct task_record {
 bool shard_range_parse(const char *first, const char *last, struct shard_range *out);
 
 /* What the input's reader gets as record_sink.parts: `room`, or NULL if it needs none. */
-const struct record_parts *task_record_parts(const struct task_record *record,
-                                             const struct plan *plan, size_t input,
-                                             struct record_parts *room);
+struct record_parts *task_record_parts(const struct task_record *record, const struct plan *plan,
+                                       size_t input, struct record_parts *room);
 
 /* Sets the time, the key and the hidden columns of the next row of an input's batch. */
 void task_record_stamp(const struct task_record *record, struct batch *batch);
