@@ -10,7 +10,7 @@ static bool extend_input(struct planner *planner, struct relation *rows, const s
 {
     bool is_good = relation_extend(planner, rows, items) &&
                    relation_pipe(planner, rows, stream_op_new(&planner->plan->arena, SIZE_MAX));
-    rows->is_stream = true;
+    rows->is_stream |= is_good; /* after an error, its feed may be the projection */
     return is_good;
 }
 

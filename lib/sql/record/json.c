@@ -296,8 +296,8 @@ static bool take_member(struct scan *scan, const struct member *member)
             return false;
         }
     }
-    if (!member->members && !member->is_list) {
-        return true;
+    if (!member->members && !member->is_list) { /* the root may have no column at all */
+        return is_value || member->elements || skip(scan);
     }
     scan->json.at = before;
     uint8_t first = peek(scan);

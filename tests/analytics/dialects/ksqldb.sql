@@ -217,3 +217,9 @@ CREATE STREAM big WITH (KAFKA_TOPIC='big', KEY_FORMAT='JSON') AS SELECT id FROM 
 --> warning: the partition keys of an output are plain text, not JSON
 --> output "big" to stream big
 --> id: 2
+
+-- alone
+CREATE STREAM t (id INT) WITH (KAFKA_TOPIC='t', TIMESTAMP='ts');
+CREATE STREAM o WITH (KAFKA_TOPIC='o') AS SELECT * FROM t;
+--> error: there is no column "ts"
+--> hint: there are "id"

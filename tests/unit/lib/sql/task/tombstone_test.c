@@ -111,6 +111,14 @@ TEST(a_key_is_read_in_its_stated_format)
     }
 }
 
+TEST(a_table_without_columns_in_the_value_passes_over_any_value)
+{
+    assert_has(
+        replayed_with(NULL, "CREATE TABLE t (k STRING KEY) WITH (KAFKA_TOPIC='t'); SELECT k FROM t",
+                      NULL, RAW("7")),
+        "is not an object");
+}
+
 TEST(the_error_of_a_framed_record_names_its_schema)
 {
     static const char json[] = "CREATE TABLE t (id INT); SELECT id FROM t";
