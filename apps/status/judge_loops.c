@@ -35,7 +35,7 @@ static const char *way_to_spread(const struct loop_loads *loads, double groups)
         return "a few connections bring most of its requests: have those clients open more";
     }
     if (groups < loads->count) {
-        return "it has fewer groups than loops: raise groups-per-dir, restart one broker at a time, and run weirctl rebalance";
+        return "it has fewer groups than loops: raise groups-per-dir, restart one broker at a time, and run weirctl rebalance. A single busy shard also needs a split";
     }
     return "run weirctl rebalance. If weirctl top shows one busy shard, split it; if one client is busy, have it open more connections";
 }
