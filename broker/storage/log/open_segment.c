@@ -113,12 +113,16 @@ static void run_closing(struct task *task)
     close_descriptor(closing_segment(task));
 }
 
-static void on_closed(struct task *task)
+static void open_segment_free(struct open_segment *open)
 {
-    struct open_segment *open = closing_segment(task);
     close_descriptor(open); /* the task does not run when the store is closed */
     segment_index_release(&open->index);
     free(open);
+}
+
+static void on_closed(struct task *task)
+{
+    open_segment_free(closing_segment(task));
 }
 
 /* Not on the home thread, because the last close of a removed file gives its space back. */
@@ -130,7 +134,7 @@ static void close_unused(struct open_segment *open)
     if (open->fd >= 0 && readers->running) {
         disk_worker_submit(readers, &open->closing.task);
     } else {
-        on_closed(&open->closing.task);
+        open_segment_free(open);
     }
 }
 
