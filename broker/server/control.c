@@ -8,7 +8,6 @@
 #include "base/tick.h"
 #include "base/trace.h"
 #include "broker/server/server_internal.h"
-#include "broker/storage/disks/given_up.h"
 #include "lib/process/start_over.h"
 
 enum {

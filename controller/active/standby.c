@@ -10,7 +10,6 @@
 #include "base/cleanup.h"
 #include "base/minmax.h"
 #include "base/random.h"
-#include "controller/context/engine.h"
 #include "controller/state/secret/secret.h"
 #include "lib/archive/site_name.h"
 #include "lib/delivery/spec/target.h"
@@ -20,6 +19,7 @@ enum {
     STANDBY_TICK_MS = 250,
     STANDBY_PASS_MS = 1500,     /* a worker with an error leaves its turn to others for so long */
     STANDBY_BROKERS_MS = 30000, /* a restore waits at most so long for the site's brokers */
+    STANDBY_HEARD_MS = 3000,
     STANDBY_GIVEN_UP_MAX = 16,
     STANDBY_CLAIM_STEP = 2, /* the number between is for the second claim of a takeover under way */
 };
@@ -213,22 +213,21 @@ static void standby_take_survey(struct controller *c, Weir__SiteSync *in)
     }
 }
 
-static bool standby_has_majority(const struct raft_node_status *raft, const Weir__SiteSync *in)
+/* Of all members, since the new log makes learners vote too. */
+static bool standby_has_majority(const struct gate *members, const Weir__SiteSync *in)
 {
-    uint32_t voters = 0, staged = 0;
-    for (uint32_t i = 0; i < raft->server_count; i++) {
+    uint32_t staged = 0;
+    for (uint32_t i = 0; i < members->count; i++) {
         bool has_staged = false;
         for (size_t k = 0; k < in->n_staged; k++) {
-            has_staged |= in->staged[k] == raft->servers[i].server.id;
+            has_staged |= in->staged[k] == members->member[i].id;
         }
-        voters++; /* the new log makes learners vote too */
         staged += has_staged;
     }
-    return 2 * staged > voters;
+    return 2 * staged > members->count;
 }
 
-static void standby_take_progress(struct controller *c, const Weir__SiteSync *in,
-                                  const struct raft_node_status *raft)
+static void standby_take_progress(struct controller *c, const Weir__SiteSync *in)
 {
     const Weir__Site *site = watch_settings(c->watch)->site;
     const Weir__SiteStart *next = site->next;
@@ -243,7 +242,7 @@ static void standby_take_progress(struct controller *c, const Weir__SiteSync *in
         return;
     }
     if (next->step == START_STEP(CHOSEN) && in->staged_id == next->id &&
-        standby_has_majority(raft, in)) {
+        standby_has_majority(controller_members(c), in)) {
         Weir__SiteStart start = *next;
         start.step = START_STEP(DECIDED);
         standby_propose(c, SITE_ACTION(ADVANCE), &start);
@@ -286,8 +285,20 @@ static bool standby_has_news(const struct controller *c)
                                      : stored != NULL && stored->role != SITE_ROLE(PRIMARY);
 }
 
-static void standby_reply(struct controller *c, struct session_call *call,
-                          const struct raft_node_status *raft)
+static bool standby_hears(const struct controller *c, uint32_t controller)
+{
+    LIST_FOR_EACH (node, &c->clients) {
+        const struct client *client = CONTAINER_OF(node, struct client, node);
+        const struct rpc_identity *who = session_peer(client->session);
+        if (who->role == RPC_ROLE_CONTROLLER && who->id == controller &&
+            controller_now(c) < client->heard_ms + STANDBY_HEARD_MS) {
+            return true;
+        }
+    }
+    return controller == c->options.id;
+}
+
+static void standby_reply(struct controller *c, struct session_call *call)
 {
     AUTO(arena_release) struct arena arena = {0};
     const Weir__ClusterSettings *settings = watch_settings(c->watch);
@@ -308,9 +319,9 @@ static void standby_reply(struct controller *c, struct session_call *call,
     reply.time_ms = controller_clock_ms(c);
     reply.forget = standby_of(c)->forget;
     reply.controllers = connected;
-    for (uint32_t i = 0; i < raft->server_count; i++) {
-        connected[reply.n_controllers] = raft->servers[i].server.id;
-        reply.n_controllers += raft->servers[i].connected;
+    for (uint32_t i = 0; i < controller_members(c)->count; i++) {
+        connected[reply.n_controllers] = controller_members(c)->member[i].id;
+        reply.n_controllers += standby_hears(c, controller_members(c)->member[i].id);
     }
     if (standby_has_news(c)) {
         own = standby_own_report(c);
@@ -335,13 +346,11 @@ void handle_site_sync(struct controller *c, struct session_call *call, Weir__Sit
         reply_empty(call);
         return;
     }
-    struct raft_node_status raft;
-    raft_node_status(c->engine->raft, &raft);
     if (in->survey != NULL) {
         standby_take_survey(c, in);
     }
-    standby_take_progress(c, in, &raft);
-    standby_reply(c, call, &raft);
+    standby_take_progress(c, in);
+    standby_reply(c, call);
 }
 
 /* ---- the duty ---- */

@@ -8,6 +8,8 @@
  * Thread: the loop's. */
 #pragma once
 
+#include <limits.h>
+
 #include "controller/context/options.h"
 
 /* Nothing is opened yet. NULL when out of memory. */
@@ -28,3 +30,12 @@ void controller_close(struct controller *controller);
 
 /* After the loop has run its last callbacks (net_loop_free() does). NULL is accepted. */
 void controller_free(struct controller *controller);
+
+/* Before a controller opens its directory: sets the log aside if its site has decided to start over
+ * (site_files.h). *out is the start that the directory began with, or NULL. Blocks. IO, CORRUPT. */
+NODISCARD enum status site_files_open(const char *dir, struct Weir__SiteStart **out,
+                                      struct error *error);
+void site_files_free(struct Weir__SiteStart *start); /* NULL is fine */
+/* The file from which that start restores. False: it has none. */
+bool site_files_find_state(const char *dir, const struct Weir__SiteStart *start,
+                           char out[PATH_MAX]);

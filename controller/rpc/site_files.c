@@ -10,15 +10,16 @@
 
 #include "base/cleanup.h"
 #include "base/hex.h"
+#include "base/set_aside.h"
 #include "base/text_file.h"
 #include "base/trace.h"
-#include "lib/process/start_over.h"
+#include "proto/schema/site_rules.h"
 
 #define SITE_FILE_NEXT    "site-next"
 #define SITE_FILE_DECIDED "site-decided"
 #define SITE_FILE_START   "site-start"
 
-void site_files_state_path(const char *dir, uint64_t id, char out[PATH_MAX])
+static void site_files_state_path(const char *dir, uint64_t id, char out[PATH_MAX])
 {
     (void)snprintf(out, PATH_MAX, "%s/site-%016" PRIx64 ".state", dir, id);
 }
@@ -117,7 +118,7 @@ static enum status site_files_leave_log(const char *dir, const Weir__SiteStart *
     char aside[40];
     (void)snprintf(aside, sizeof(aside), "set-aside-%" PRIu64, start->asked_ms / 1000);
     site_files_drop_state(dir, SITE_FILE_START, start->id);
-    enum status status = start_over_set_aside(dir, log, aside, error);
+    enum status status = set_aside_files(dir, log, aside, error);
     if (status != STATUS_OK) {
         return status;
     }
@@ -125,7 +126,7 @@ static enum status site_files_leave_log(const char *dir, const Weir__SiteStart *
         trace(TRACE_WARNING, "server", "the former metadata is in %s/%s, until somebody deletes it",
               dir, aside);
     } else {
-        start_over_discard(dir, aside);
+        set_aside_discard(dir, aside);
     }
     return site_files_rename(dir, SITE_FILE_DECIDED, SITE_FILE_START, error);
 }
@@ -138,4 +139,15 @@ enum status site_files_open(const char *dir, Weir__SiteStart **out, struct error
     }
     return *out != NULL ? site_files_leave_log(dir, *out, error)
                         : site_files_read(dir, SITE_FILE_START, out, error);
+}
+
+void site_files_free(Weir__SiteStart *start)
+{
+    weir__site_start__free_unpacked(start, NULL);
+}
+
+bool site_files_find_state(const char *dir, const Weir__SiteStart *start, char out[PATH_MAX])
+{
+    site_files_state_path(dir, start->id, out);
+    return start->kind != START_KIND(FOLLOW);
 }

@@ -11,9 +11,8 @@
 #include <limits.h>
 
 #include "base/status.h"
+#include "controller/rpc/rpc.h"
 #include "proto/schema/metadata.pb-c.h"
-
-void site_files_state_path(const char *dir, uint64_t id, char out[PATH_MAX]);
 
 /* Stores `site-next`, and the synced file `state` as its state unless that is NULL. */
 NODISCARD enum status site_files_stage(const char *dir, const Weir__SiteStart *start,
@@ -21,7 +20,3 @@ NODISCARD enum status site_files_stage(const char *dir, const Weir__SiteStart *s
 /* The ID in `site-next`, or 0. */
 uint64_t site_files_staged_id(const char *dir);
 NODISCARD enum status site_files_decide(const char *dir, struct error *error);
-
-/* Before the controller opens: sets the log aside if a start is decided. *out is the start that the
- * directory began with, for the caller to free, or NULL. */
-NODISCARD enum status site_files_open(const char *dir, Weir__SiteStart **out, struct error *error);

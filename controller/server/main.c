@@ -13,13 +13,11 @@
 #include "base/descriptors.h"
 #include "base/trace.h"
 #include "controller/rpc/rpc.h"
-#include "controller/rpc/site_files.h"
 #include "controller/server/server.h"
 #include "controller/state/db/db.h"
 #include "controller/state/secret/secret.h"
 #include "lib/process/memory.h"
 #include "proto/net/net.h"
-#include "proto/schema/site_rules.h"
 
 enum { RETIRE_MS = 500, RETIRE_POLL_MS = 5, SIGNALS = 3 };
 
@@ -32,8 +30,8 @@ struct server {
     struct secret_ring *secrets; /* NULL: no cluster key was given */
     struct controller *controller;
     uint64_t boot;
-    Weir__SiteStart *start; /* that the directory began with, or NULL */
-    uint64_t rejoin_index;  /* 0: the directory has never rejoined */
+    struct Weir__SiteStart *start; /* that the directory began with, or NULL */
+    uint64_t rejoin_index;         /* 0: the directory has never rejoined */
     uv_signal_t signal[SIGNALS];
     struct net_reload reload;
     struct raft_node_restored restored;
@@ -301,18 +299,18 @@ static enum status prepare(struct server *server, struct error *error)
 static enum status open_log(struct server *server, struct error *error)
 {
     const char *dir = server->config.data_dir;
-    weir__site_start__free_unpacked(server->start, NULL);
+    site_files_free(server->start);
     enum status status = site_files_open(dir, &server->start, error);
     if (status == STATUS_OK) {
         status = server_rejoin_finish(dir, &server->boot, &server->rejoin_index, error);
     }
     if (status == STATUS_OK && server->rejoin_index != 0) {
-        weir__site_start__free_unpacked(server->start, NULL);
+        site_files_free(server->start);
         server->start = NULL;
     }
-    if (status == STATUS_OK && server->start != NULL && server->start->kind != START_KIND(FOLLOW)) {
-        char state[PATH_MAX];
-        site_files_state_path(dir, server->start->id, state);
+    char state[PATH_MAX];
+    if (status == STATUS_OK && server->start != NULL &&
+        site_files_find_state(dir, server->start, state)) {
         status = server_restore_for_site(state, server->start, dir,
                                          net_tls_identity(server->tls)->cluster, &server->restored,
                                          error);
@@ -400,7 +398,7 @@ int main(int argc, char **argv)
         /* No clean-up: whatever failed to start leaves nothing that needs it. */
         _exit(status == STATUS_CORRUPT ? RAFT_NODE_EXIT_REPLACE : EXIT_FAILURE);
     }
-    weir__site_start__free_unpacked(server.start, NULL);
+    site_files_free(server.start);
     net_tls_close(server.tls);
     secret_ring_free(server.secrets);
     server_config_release(&server.config);

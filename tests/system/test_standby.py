@@ -1,4 +1,5 @@
 """A standby follows the archive, takes over, runs drills, and a replaced site becomes the standby."""
+import contextlib
 import glob
 import json
 import os
@@ -9,7 +10,8 @@ import subprocess
 import time
 
 import pytest
-from harness.base import wait_until
+from console_client import Browser
+from harness.base import Failed, wait_until
 from harness.clients import Administrator
 from harness.cluster import Cluster
 from harness.store import Store
@@ -44,8 +46,17 @@ def fill(sites):
     sites.wait_saved(sites.a)
 
 
+def expect_in_console(sites, site, key, stream):
+    def is_listed():
+        with contextlib.suppress(Failed):
+            return stream in json.dumps(Browser(site.env["WEIR_CONSOLE_URL"], key)("GET /streams"))
+    site.create(stream, 1)
+    sites.wait(site, "the console that has kept running lists a new stream", is_listed, 40)
+
+
+@pytest.mark.cluster(console=True)
 def test_a_standby_takes_over_and_the_old_site_becomes_the_standby(sites):
-    a, b = sites.a, sites.b
+    a, b, key = sites.a, sites.b, Administrator(sites.a).key
     fill(sites)
     assert "standby" in sites.ctl(b, "stream create other --timeout 2s", check=False).stderr
     other, = sites.wait(a, "the primary sees its standby", lambda: [site for site in sites.status(a)["sites"] if site["is_ready"]])
@@ -67,6 +78,7 @@ def test_a_standby_takes_over_and_the_old_site_becomes_the_standby(sites):
     assert [b.pid(name) for name in sites.processes(b)] == pids
     sites.ctl(b, TAKEOVER)
     assert "three" in get(b, "orders")
+    expect_in_console(sites, b, key, "made-at-b")
 
     sites.start(a)
     assert put(a, "orders", "stray", check=False).returncode != 0
@@ -82,6 +94,7 @@ def test_a_standby_takes_over_and_the_old_site_becomes_the_standby(sites):
     sites.wait_saved(b)
     sites.ctl(a, TAKEOVER)  # beside a primary that still runs
     sites.wait_role(b, "replaced")
+    expect_in_console(sites, a, key, "made-at-a")
     assert sorted(get(a, "orders")) == ["one", "three", "two"]
     sites.wait(b, "its loss is counted", lambda: b.json("weirctl", "site", "lost"))
     sites.ctl(b, "site follow")

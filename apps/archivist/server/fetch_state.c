@@ -9,6 +9,7 @@
 
 #include <curl/curl.h>
 
+#include "apps/archivist/server/fetch_options.h"
 #include "apps/archivist/server/state_file.h"
 #include "apps/archivist/server/worker.h"
 #include "base/array.h"
@@ -17,7 +18,6 @@
 #include "base/date.h"
 #include "base/json.h"
 #include "lib/archive/location.h"
-#include "lib/objects/credentials.h"
 #include "lib/objects/proxy.h"
 
 enum {
@@ -28,15 +28,9 @@ enum {
 
 #define TIME_FORMAT "%Y-%m-%d %H:%M:%S UTC"
 
-struct options {
-    char *credentials_file, *target, *proxy, *proxy_hosts;
-    char *s3, *region, *ca_file, *folder, *bucket, *prefix, *cluster, *line, *state, *out;
-    bool path_style, list, dry_run, json;
-};
-
-#define KEY(name, type, field, fallback, help)                      \
-    {                                                               \
-        name, type, offsetof(struct options, field), fallback, help \
+#define KEY(name, type, field, fallback, help)                            \
+    {                                                                     \
+        name, type, offsetof(struct fetch_options, field), fallback, help \
     }
 
 static const struct config_key keys[] = {
@@ -82,7 +76,7 @@ struct founds {
 };
 
 struct search {
-    const struct options *options;
+    const struct fetch_options *options;
     struct archive_location location;
     struct target target;
     struct objects *objects;
@@ -98,63 +92,6 @@ static void founds_release(struct founds *founds)
 {
     free(founds->items);
     *founds = (struct founds){0};
-}
-
-/* ---- the target ---- */
-
-static bool copy_text(char *to, size_t size, const char *text)
-{
-    return (size_t)snprintf(to, size, "%s", text != NULL ? text : "") < size;
-}
-
-static enum status read_ca(const char *path, struct target *target, struct error *error)
-{
-    AUTO(close_fd) int fd = open(path, O_RDONLY | O_CLOEXEC);
-    ssize_t got = fd < 0 ? -1 : read(fd, target->authority, sizeof(target->authority));
-    return got < 0 ? error_set(error, STATUS_IO, "cannot read %s: %s", path, strerror(errno))
-           : got == (ssize_t)sizeof(target->authority)
-               ? error_set(error, STATUS_TOO_LARGE, "%s is larger than 16 KiB", path)
-               : STATUS_OK;
-}
-
-static enum status make_target(const struct options *o, struct target *t, struct error *error)
-{
-    if ((o->s3[0] == '\0') == (o->folder[0] == '\0')) {
-        return error_set(error, STATUS_INVALID, "name the store with either --s3 or --folder");
-    }
-    t->is_given = true;
-    if (o->folder[0] != '\0') {
-        AUTO(free_pointer) char *path = realpath(o->folder, NULL);
-        t->type = TARGET_FOLDER;
-        return path != NULL && copy_text(t->path, sizeof(t->path), path)
-                   ? STATUS_OK
-                   : error_set(error, STATUS_IO, "cannot open %s: %s", o->folder, strerror(errno));
-    }
-    t->type = TARGET_S3;
-    t->path_style = o->path_style;
-    if (!copy_text(t->url, sizeof(t->url), o->s3) ||
-        !copy_text(t->region, sizeof(t->region), o->region) ||
-        !copy_text(t->access_key, sizeof(t->access_key), getenv("AWS_ACCESS_KEY_ID")) ||
-        !copy_text(t->secret, sizeof(t->secret), getenv("AWS_SECRET_ACCESS_KEY")) ||
-        !copy_text(t->session_token, sizeof(t->session_token), getenv("AWS_SESSION_TOKEN"))) {
-        return error_set(error, STATUS_INVALID,
-                         "the address, the region or a credential is too long");
-    }
-    if (o->credentials_file[0] != '\0' || o->target[0] != '\0') {
-        static const atomic_bool never;
-        credentials_configure(o->credentials_file, &never);
-        t->access_key[0] = '\0';
-        t->worker_credentials = true;
-        target_set_given(t, o->target);
-    }
-    if ((t->grant.name[0] == '\0' && (t->access_key[0] == '\0' || t->secret[0] == '\0')) ||
-        o->bucket[0] == '\0') {
-        return error_set(
-            error, STATUS_INVALID,
-            "--s3 needs --bucket, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or in place of those keys --credentials-file and --target");
-    }
-    enum status status = o->ca_file[0] != '\0' ? read_ca(o->ca_file, t, error) : STATUS_OK;
-    return status == STATUS_OK ? target_check(t, error) : status;
 }
 
 /* ---- searching ---- */
@@ -539,7 +476,7 @@ static enum status count_loss(struct search *s, const struct found *state, const
 
 static enum status take_state(struct search *s)
 {
-    const struct options *o = s->options;
+    const struct fetch_options *o = s->options;
     AUTO(buf_release) struct buf body = {0};
     struct cut_search cut;
     const struct found *state = fetch(s, o->state, &body);
@@ -559,7 +496,7 @@ static enum status take_state(struct search *s)
     return o->dry_run ? count_loss(s, state, &body) : STATUS_OK;
 }
 
-static enum status check_options(const struct options *o, struct error *error)
+static enum status check_options(const struct fetch_options *o, struct error *error)
 {
     if (o->list && (o->dry_run || o->state[0] != '\0' || o->out[0] != '\0')) {
         return error_set(error, STATUS_INVALID, "--list takes no --state, --dry-run or --out");
@@ -590,7 +527,7 @@ static enum status run(struct search *s)
 
 int fetch_state_main(int argc, char **argv)
 {
-    static struct options options;
+    static struct fetch_options options;
     static struct search s = {.options = &options};
     static const atomic_bool never;
     struct guard guard;
@@ -609,7 +546,7 @@ int fetch_state_main(int argc, char **argv)
                                        options.prefix[0] != '\0' ? options.prefix : NULL,
                                        &s.location, &s.error);
     }
-    status = status == STATUS_OK ? make_target(&options, &s.target, &s.error) : status;
+    status = status == STATUS_OK ? fetch_make_target(&options, &s.target, &s.error) : status;
     if (status == STATUS_OK && (curl_global_init(CURL_GLOBAL_DEFAULT) != 0 ||
                                 (s.objects = objects_new(&guard, &never)) == NULL)) {
         status = error_set(&s.error, STATUS_NO_MEMORY, "out of memory");

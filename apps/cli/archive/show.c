@@ -6,7 +6,6 @@
 
 #include "apps/cli/common/program.h"
 #include "apps/cli/common/text.h"
-#include "apps/cli/site/site.h"
 #include "apps/status/archive.h"
 #include "apps/status/site.h"
 #include "base/minmax.h"
@@ -287,7 +286,7 @@ static int print_restore(const struct program *program, const struct weir_archiv
     return code;
 }
 
-int archive_show(struct program *program,
+int archive_show(struct program *program, bool shows_standby,
                  int (*print)(const struct program *program, const struct weir_archive *archive))
 {
     struct weir_archive *archive = NULL;
@@ -303,10 +302,11 @@ int archive_show(struct program *program,
         site_write(whole_archive_status(archive), &json);
         json_object_end(&json);
         code = program_print_json(program, &json);
-    } else if (archive->is_set) {
+    } else if (archive->is_set ||
+               (shows_standby && whole_archive_status(archive)->own_report != NULL)) {
         code = print(program, archive);
     } else if (whole_archive_status(archive)->own_report != NULL) {
-        site_print_status(whole_archive_status(archive), archive);
+        (void)printf("this cluster is a standby: see weirctl site status\n");
     } else {
         (void)printf("the cluster has no archive; weirctl archive set --target NAME sets one up\n");
     }
@@ -317,11 +317,11 @@ int archive_show(struct program *program,
 int run_archive_status(struct program *program, const char *const *words)
 {
     (void)words;
-    return archive_show(program, print_status);
+    return archive_show(program, false, print_status);
 }
 
 int run_archive_restore_status(struct program *program, const char *const *words)
 {
     (void)words;
-    return archive_show(program, print_restore);
+    return archive_show(program, false, print_restore);
 }

@@ -138,26 +138,9 @@ static enum status check_authority(struct job *job)
     return STATUS_OK;
 }
 
-/* A rotation adds a line, so the longest copy is the newest. */
-static enum status find_cluster_keys(struct job *job, const char *out)
+static enum status find_cluster_keys(struct job *job, const char *dir)
 {
-    for (size_t i = 0; i <= job->machines.count; i++) {
-        struct path path;
-        (void)snprintf(path.text, sizeof(path.text), "%s/%s/cluster-key", out,
-                       i == 0 ? "authority" : job->machines.all[i - 1].host);
-        char *copy = text_file_read(path.text, &job->error);
-        if (copy == NULL && job->error.status != STATUS_NOT_FOUND) {
-            return job->error.status;
-        }
-        if (copy != NULL &&
-            (job->cluster_keys == NULL || strlen(copy) > strlen(job->cluster_keys))) {
-            text_file_free(&job->cluster_keys);
-            job->cluster_keys = copy;
-        } else {
-            text_file_free(&copy);
-        }
-    }
-    return STATUS_OK;
+    return machines_find_cluster_keys(&job->machines, dir, &job->cluster_keys, &job->error);
 }
 
 /* The cluster's ID and key, made once and kept beside the authority. */

@@ -203,3 +203,25 @@ enum status machines_add_controller(struct machines *machines, const char *text,
     machine->has_new_controller = true;
     return STATUS_OK;
 }
+
+/* A rotation adds a line, so the longest copy is the newest. */
+enum status machines_find_cluster_keys(const struct machines *machines, const char *dir,
+                                       char **keys, struct error *error)
+{
+    for (size_t i = 0; i <= machines->count; i++) {
+        char path[PATH_MAX];
+        (void)snprintf(path, sizeof(path), "%s/%s/cluster-key", dir,
+                       i == 0 ? "authority" : machines->all[i - 1].host);
+        char *copy = text_file_read(path, error);
+        if (copy == NULL && error->status != STATUS_NOT_FOUND) {
+            return error->status;
+        }
+        if (copy != NULL && (*keys == NULL || strlen(copy) > strlen(*keys))) {
+            text_file_free(keys);
+            *keys = copy;
+        } else {
+            text_file_free(&copy);
+        }
+    }
+    return STATUS_OK;
+}

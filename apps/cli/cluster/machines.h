@@ -41,3 +41,7 @@ NODISCARD enum status machines_add_controller(struct machines *machines, const c
                                               struct error *error);
 NODISCARD enum status machines_store(const struct machines *machines, const char *dir,
                                      struct error *error);
+/* Replaces *keys, which may be NULL, by the newest cluster-key file of the authority or any machine, for
+ * text_file_free(). */
+NODISCARD enum status machines_find_cluster_keys(const struct machines *machines, const char *dir,
+                                                 char **keys, struct error *error);

@@ -2,13 +2,8 @@
  * printed the error. */
 #pragma once
 
-#include <weir/archive.h>
-
 #include "apps/cli/common/program.h"
 #include "proto/schema/archive.pb-c.h"
-
-/* status.c: `status` is that of `archive`. */
-void site_print_status(const Weir__ArchiveStatus *status, const struct weir_archive *archive);
 
 /* lost.c: fails unless the new primary has all records and messages of this replaced cluster. */
 int site_require_nothing_lost(struct program *program);

@@ -4,7 +4,6 @@
 
 #include "apps/cli/archive/show.h"
 #include "apps/cli/common/text.h"
-#include "apps/cli/site/site.h"
 #include "apps/status/archive.h"
 #include "apps/status/standby.h"
 #include "client/admin/whole.h"
@@ -55,8 +54,10 @@ static void site_print_primary(const Weir__ArchiveStatus *status,
     }
 }
 
-void site_print_status(const Weir__ArchiveStatus *status, const struct weir_archive *archive)
+static int print_site(const struct program *program, const struct weir_archive *archive)
 {
+    (void)program;
+    const Weir__ArchiveStatus *status = whole_archive_status(archive);
     char text[SITE_TEXT_BYTES];
     const Weir__SiteHome *home = status->site != NULL ? status->site->home : NULL;
     bool is_replaced = status->site != NULL && status->site->fence == SITE_FENCE(REPLACED);
@@ -77,17 +78,11 @@ void site_print_status(const Weir__ArchiveStatus *status, const struct weir_arch
     for (size_t i = 0; i < status->n_reports && !is_replaced; i++) {
         site_print_other(status, status->reports[i]);
     }
-}
-
-static int print_site(const struct program *program, const struct weir_archive *archive)
-{
-    (void)program;
-    site_print_status(whole_archive_status(archive), archive);
     return EXIT_CODE_OK;
 }
 
 int run_site_status(struct program *program, const char *const *words)
 {
     (void)words;
-    return archive_show(program, print_site);
+    return archive_show(program, true, print_site);
 }

@@ -1,1 +1,1 @@
-weir_library(broker_storage_disks SOURCES fit.c given_up.c open.c report.c roster.c LINK process base identity proto_schema broker_storage_log)
+weir_library(broker_storage_disks SOURCES fit.c given_up.c open.c report.c roster.c LINK base identity proto_schema broker_storage_log)

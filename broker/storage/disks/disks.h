@@ -87,3 +87,8 @@ void disks_on_registered(const struct disks *disks, uint32_t group);
 void disks_note_beat(struct disks *disks, uint32_t group, const Weir__BrokerBeat *beat);
 /* By its last beat. */
 bool disks_is_out(const struct disks *disks, uint32_t group);
+
+/* Has the next start begin with empty directories. With `keeps_data` their files are set aside, and
+ * otherwise deleted. Blocks. IO. */
+NODISCARD enum status disks_give_up(const struct disks *disks, bool keeps_data,
+                                    struct error *error);

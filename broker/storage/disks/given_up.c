@@ -13,9 +13,9 @@
 
 #include "base/cleanup.h"
 #include "base/clock.h"
+#include "base/set_aside.h"
 #include "base/text_file.h"
 #include "base/trace.h"
-#include "lib/process/start_over.h"
 
 #define GIVEN_UP_MARK      "given-up"
 #define GIVEN_UP_KEPT      "set-aside-"
@@ -86,13 +86,12 @@ enum status disks_leave_given_up(const struct disks *disks, struct error *error)
     }
     enum status status = STATUS_OK;
     for (uint32_t i = 0; i < disks->total && status == STATUS_OK; i++) {
-        status = is_marked[i]
-                     ? start_over_set_aside(disks->disk[i].path, given_up_files, aside, error)
-                     : STATUS_OK;
+        status = is_marked[i] ? set_aside_files(disks->disk[i].path, given_up_files, aside, error)
+                              : STATUS_OK;
     }
     for (uint32_t i = 0; i < disks->total && status == STATUS_OK; i++) {
         if (strcmp(aside, GIVEN_UP_DISCARDED) == 0) {
-            start_over_discard(disks->disk[i].path, aside);
+            set_aside_discard(disks->disk[i].path, aside);
         } else if (is_marked[i]) {
             trace(TRACE_WARNING, "disks", "the former data is in %s/%s, until somebody deletes it",
                   disks->disk[i].path, aside);

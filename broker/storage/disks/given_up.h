@@ -1,12 +1,7 @@
-/* The disks of a broker whose site has started over. Both functions block. */
+/* The disks of a broker whose site has started over. Private to this folder. */
 #pragma once
 
 #include "broker/storage/disks/disks.h"
 
-/* Has the next start begin with empty directories. With `keeps_data` their files are set aside, and
- * otherwise deleted. IO. */
-NODISCARD enum status disks_give_up(const struct disks *disks, bool keeps_data,
-                                    struct error *error);
-
-/* For disks_open(), once it knows the paths: does that, if it is due. IO. */
+/* For disks_open(), once it knows the paths: finishes what disks_give_up() has begun. Blocks. IO. */
 NODISCARD enum status disks_leave_given_up(const struct disks *disks, struct error *error);

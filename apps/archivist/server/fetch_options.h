@@ -1,0 +1,21 @@
+/* The options of weir-archivist fetch-state, and the store that they name. Private to this folder. */
+#pragma once
+
+#include <stdio.h>
+
+#include "lib/delivery/spec/target.h"
+
+struct fetch_options {
+    char *credentials_file, *target, *proxy, *proxy_hosts;
+    char *s3, *region, *ca_file, *folder, *bucket, *prefix, *cluster, *line, *state, *out;
+    bool path_style, list, dry_run, json;
+};
+
+/* False: it does not fit. `text` may be NULL. */
+static inline bool copy_text(char *to, size_t size, const char *text)
+{
+    return (size_t)snprintf(to, size, "%s", text != NULL ? text : "") < size;
+}
+
+NODISCARD enum status fetch_make_target(const struct fetch_options *o, struct target *t,
+                                        struct error *error);
