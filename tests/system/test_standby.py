@@ -224,9 +224,11 @@ def test_a_takeover_survives_a_power_cut_at_each_stage(sites):
     fill(sites)
     sites.cut_power(sites.a)
     pids = [b.pid(name) for name in sites.processes(b)]
-    sites.ctl(b, f"{TAKEOVER} --timeout 300ms", check=False)
+    command = subprocess.Popen(["weirctl", *TAKEOVER.split()], env=b.env)
     for what, is_reached in stages(b, sites.store).items():
         wait_until(is_reached, 90, what, every=0.002)
+        command.kill()
+        command.wait()
         for pid in pids:
             os.kill(pid, signal.SIGKILL)
         b.local("down")
