@@ -27,6 +27,7 @@ x-server: &server
   security_opt: ["no-new-privileges:true"]
   stop_grace_period: 30s
   pids_limit: 512
+  init: true # a health check that times out leaves processes behind, which would use up that limit
   cpus: ${WEIR_CPUS:-2}
   mem_limit: ${WEIR_MEMORY:-1g}
   ulimits: {core: 0}
