@@ -9,6 +9,7 @@
 #include "controller/active/flows.h"
 #include "controller/active/kcl.h"
 #include "controller/active/leases.h"
+#include "controller/context/rights.h"
 #include "proto/net/net.h"
 
 enum { PAGE_LEASES = 5000, STUCK_BYTES = 256 };
@@ -134,6 +135,21 @@ static void list_kcl(const struct controller *c, struct arena *arena, Weir__AppR
     }
 }
 
+static void keep_visible_applications(struct controller *c, const struct session_call *call,
+                                      Weir__AppReply *reply)
+{
+    if (rights_probe(c, call, ACCESS_weir_ListApplications, access_cluster)) {
+        return;
+    }
+    size_t count = 0;
+    for (size_t i = 0; i < reply->n_applications; i++) {
+        if (rights_see_application(c, call, reply->applications[i]->name)) {
+            reply->applications[count++] = reply->applications[i];
+        }
+    }
+    reply->n_applications = count;
+}
+
 static void list_applications(struct controller *c, struct session_call *call)
 {
     struct listing listing = {.capacity = db_application_count(c->db)};
@@ -162,6 +178,7 @@ static void list_applications(struct controller *c, struct session_call *call)
         good = !arena.failed;
     }
     if (good) {
+        keep_visible_applications(c, call, &reply);
         reply_message(call, &reply.base);
     } else {
         reply_no_memory(call);

@@ -321,10 +321,13 @@ static const char *team_of_request(struct controller *c, const struct rights_req
 {
     const Weir__ClusterSettings *settings = watch_settings(c->watch);
     struct access_subject subject;
+    access_subject_of(request, &subject);
+    if (subject.kind == ARN_TEAM) { /* also of the change that creates it */
+        return (const char *)arena_copy(arena, bytes_of_string(subject.name)).data;
+    }
     if (settings == NULL || settings->n_teams == 0) {
         return NULL;
     }
-    access_subject_of(request, &subject);
     const Weir__Team *team = db_owner(c->db, settings, subject.kind, subject.name, arena).team;
     return team == NULL ? NULL : team->name;
 }

@@ -4,7 +4,7 @@ import json
 import pytest
 from console_client import Browser
 
-from harness import error_of, wait_for
+from harness import error_of, tenants, wait_for
 from harness.kafka_clients import Kafka
 
 pytestmark = pytest.mark.cluster(controllers=1, deliveries=1, analysts=1, console=True, kafka=True)
@@ -49,6 +49,9 @@ def health_of(caller):
 @pytest.mark.main
 def test_streams_and_consumers(sam):
     assert '"n": 1' in sam.run("weir", "consume", "shop-billing", "shop-orders", "--from", "trim-horizon", "-n", "1").stdout
+    sam.cluster.run("weir", "consume", "ads-billing", "ads-clicks", "--from", "trim-horizon", "-n", "1")
+    listed = sam.run("weirctl", "app", "list").stdout
+    assert "shop-billing" in listed and "ads-" not in listed
     sam.run("weirctl", "app", "reset", "shop-billing", "--from", "trim-horizon")
     arn = sam.kinesis.describe_stream_summary(StreamName="shop-orders")["StreamDescriptionSummary"]["StreamARN"]
     sam.kinesis.register_stream_consumer(StreamARN=arn, ConsumerName="fan")
@@ -83,6 +86,22 @@ def test_deliveries_and_sql(sam, lake, tmp_path):
     wait_for("the sum is delivered", 60, lambda: any(b'"n":2' in path.read_bytes() for path in (lake / "shop").rglob("*") if path.is_file()))
     for command in ("sql", "describe", "shop-add"), ("sql", "delete", "shop-add"), ("delivery", "describe", "shop-raw"), ("delivery", "delete", "shop-raw"):
         sam.run("weirctl", *command)
+
+
+def test_a_failing_mapping_is_in_its_teams_health(admin, sam, subscribers):
+    url, mappings = subscribers(lambda request: 500).url, {}
+    for team, caller in ("shop", sam), ("ads", admin):
+        admin.run("weirctl", "delivery", "target", "create", f"{team}-resize", "--function", url)
+        caller.run("weirctl", "stream", "create", f"{team}-photos", "--shards", "1")
+        caller.run("weir", "put", f"{team}-photos", stdin="cat\n")
+        mappings[team] = "mapping." + caller.client("lambda").create_event_source_mapping(
+            EventSourceArn=tenants.arn("kinesis", f"stream/{team}-photos"), FunctionName=f"{team}-resize", StartingPosition="TRIM_HORIZON")["UUID"]
+    wait_for("the operator sees both", 120, lambda: set(mappings.values()) <= {name for _, name in codes(health_of(admin))})
+    assert {name for _, name in codes(health_of(sam))} & set(mappings.values()) == {mappings["shop"]}
+    sam.run("weirctl", "delivery", "describe", mappings["shop"])
+    assert sam.run("weirctl", "delivery", "describe", mappings["ads"], check=False).returncode == DENIED
+    for name in mappings.values():
+        admin.client("lambda").delete_event_source_mapping(UUID=name.removeprefix("mapping."))
 
 
 @pytest.mark.main
@@ -168,3 +187,13 @@ def test_a_team_without_a_prefix_is_refused(admin, sam):
     assert "must not have '*'" in admin.run("weirctl", "iam", "allow", "sam", "team", "rest", check=False).stderr
     assert "there is no team" in admin.run("weirctl", "iam", "allow", "sam", "team", "none", check=False).stderr
     admin.run("weirctl", "team", "delete", "rest")
+
+
+def test_a_prefix_of_the_names_that_weir_makes_is_refused(admin, sam):
+    for prefix in "fire", "delivery", "delivery.ads-", "map":
+        admin.run("weirctl", "team", "set", "couriers", "--prefix", prefix)
+        assert "other teams' resources" in admin.run("weirctl", "iam", "allow", "sam", "team", "couriers", check=False).stderr
+    admin.run("weirctl", "team", "set", "couriers", "--prefix", "delivery-")
+    admin.run("weirctl", "iam", "allow", admin.user().name, "team", "couriers")
+    changes = "weirctl", "audit", "--changes", "--team", "couriers", "--json"
+    wait_for("its creation is among its changes", 20, lambda: admin.run(*changes).stdout.count("team/couriers") == 5)

@@ -5,6 +5,7 @@
 
 #include "base/cleanup.h"
 #include "base/json.h"
+#include "base/minmax.h"
 #include "client/admin/admin.h"
 #include "lib/iam/iam.h"
 #include "proto/schema/team.pb-c.h"
@@ -34,7 +35,10 @@ static const struct team_grant {
                  "firehose:ListDeliveryStreams", "kinesisanalytics:ListApplications",
                  "kinesisanalytics:DiscoverInputSchema", "lambda:ListEventSourceMappings",
                  "cloudwatch:PutMetricData"}},
-    {.actions = {"lambda:*EventSourceMapping", "lambda:*Tag*"}, .when = FOR_OWN_FUNCTIONS},
+    /* Health and weirctl know a mapping as the delivery "mapping.UUID". Of all deliveries, only
+     * mappings have the condition's key. */
+    {.actions = {"lambda:*EventSourceMapping", "lambda:*Tag*", "firehose:*"},
+     .when = FOR_OWN_FUNCTIONS},
     {.actions = {"kms:GenerateDataKey", "kms:Decrypt"}, .when = THROUGH_SERVICES},
 };
 
@@ -115,6 +119,20 @@ static bool has_only_real_prefixes(const Weir__Team *team)
     return team->n_prefixes > 0;
 }
 
+/* Weir names some resources itself: "fire*" would cover the stream "firehose.ads-clicks", and so the
+ * records of another team's Firehose stream. Returns that beginning of names, or NULL. */
+static const char *made_up_names_under(const char *prefix)
+{
+    static const char *const beginnings[] = {"firehose.", "delivery.", "mapping.", "channel.",
+                                             "_weir"};
+    for (size_t i = 0; i < sizeof(beginnings) / sizeof(*beginnings); i++) {
+        if (strncmp(prefix, beginnings[i], min_u64(strlen(prefix), strlen(beginnings[i]))) == 0) {
+            return beginnings[i];
+        }
+    }
+    return NULL;
+}
+
 int team_policy_write(const struct program *program, const char *team, struct arena *arena,
                       const char **out)
 {
@@ -138,6 +156,16 @@ int team_policy_write(const struct program *program, const char *team, struct ar
                             "the verb team grants the names with a team's prefixes, so team %s "
                             "needs a --prefix, and must not have '*'",
                             team);
+    }
+    for (size_t i = 0; i < row->n_prefixes; i++) {
+        const char *names = made_up_names_under(row->prefixes[i]);
+        if (names != NULL) {
+            return program_fail(
+                program, WEIR_INVALID,
+                "%s* would also cover other teams' resources that Weir names %s*: give team %s "
+                "another prefix, such as one that ends with '-'",
+                row->prefixes[i], names, team);
+        }
     }
     for (size_t i = 0; i < all->n_teams; i++) {
         warn_of_inner_team(program, row, all->teams[i]->team);
