@@ -40,6 +40,12 @@ def turns(sites, rounds):
     return itertools.islice(itertools.cycle([(sites.a, sites.b, "b"), (sites.b, sites.a, "a")]), rounds)
 
 
+def follow(sites, site, options=""):
+    """On a busy machine, the command may give up before the new standby's first look at the store."""
+    sites.ctl(site, f"site follow {options}", check=False)
+    sites.wait_role(site, "standby")
+
+
 def wait_ready(sites, primary):
     sites.wait(primary, "the standby is ready", lambda: any(site["is_ready"] for site in sites.status(primary)["sites"]))
 
@@ -58,7 +64,7 @@ def test_planned_switches_lose_and_repeat_nothing(bin_dir, rounds):
             load.goes_on()
             print(f"switch to {name}: writes paused for {load.pauses(began)} s")
             load.expect_exactly_once()
-            sites.ctl(primary, "site follow")
+            follow(sites, primary)
         load.goes_on()
         load.expect_exactly_once()
         print("acknowledged:", {name: len(sent) for name, sent in load.sent.items()})
@@ -93,7 +99,7 @@ def test_takeovers_lose_only_the_last_seconds(bin_dir, rounds):
             sites.start(primary)
             assert primary.run("weir", "put", "puts", "--give-up", "3s", stdin="stray\n", check=False).returncode != 0
             sites.wait_role(primary, "replaced")
-            sites.ctl(primary, "site follow --discard")
+            follow(sites, primary, "--discard")
         print("acknowledged:", {name: len(sent) for name, sent in load.sent.items()})
         print("lost:", {name: sum(map(is_recent, map(trail.acknowledged.get, trail.missing()))) for name, trail in load.trails.items()})
 
