@@ -7,6 +7,7 @@ import signal
 import subprocess
 import time
 
+from console_client import Browser
 from harness import wait_for
 from harness.clients import Administrator
 from harness.kafka_clients import Kafka, record_batch
@@ -37,7 +38,7 @@ def expect_as_before(sites, command, cause):
     assert not sites.objects("claims/")
 
 
-def test_offsets_producers_and_groups_go_on(bin_dir):
+def test_offsets_and_producers_go_on(bin_dir):
     def produce(kafka, sequence):
         batch = record_batch([b"a", b"b"], producer=(producer, 0, sequence))
         (topic,) = kafka.leader("events").call("Produce", 9, acks=-1, timeout_ms=30000, topic_data=[
@@ -66,7 +67,7 @@ def test_offsets_producers_and_groups_go_on(bin_dir):
             assert [produce(kafka, sequence) for sequence in (2, 4)] == [(0, 2), (0, 4)]  # a retry, and the next batch
         assert "has all records" in sites.ctl(sites.a, "site lost").stdout
 
-        both = Administrator(sites.a).env | {"WEIR_BOOTSTRAP": f"{sites.a.env['WEIR_BOOTSTRAP']},{sites.b.env['WEIR_BOOTSTRAP']}"}
+        both = Administrator(sites.b).env | {"WEIR_BOOTSTRAP": f"{sites.a.env['WEIR_BOOTSTRAP']},{sites.b.env['WEIR_BOOTSTRAP']}"}
         for step in "the old site is replaced", "it is a standby":
             for _ in range(5):  # a client begins at any address
                 sites.a.run("weir", "put", "orders", "--key", "k", stdin=f"{step}\n", env=both)
@@ -76,6 +77,19 @@ def test_offsets_producers_and_groups_go_on(bin_dir):
                 sites.wait_role(sites.a, "replaced")
                 sites.ctl(sites.a, "site follow")
         assert len(positions(sites.b, "orders")) == 13
+
+
+def test_the_console_shows_the_standby_and_its_drill(bin_dir):
+    def drilled():
+        return next((site for site in browser("GET /archive")["standbys"] if site["role"] == "standby" and "drill" in site), None)
+
+    with two_sites(bin_dir, console=True, standby={"console": False}) as sites:
+        browser = Browser(sites.a.env["WEIR_CONSOLE_URL"], Administrator(sites.a).key)
+        sites.ctl(sites.b, "site drill")
+        sites.ctl(sites.b, "site follow")
+        standby = wait_for("the standby is ready again", 90, lambda: (site := drilled()) and not site["trouble"] and site)
+        assert (standby["name"], standby["drill"]["failure"], browser("GET /archive")["role"]) == ("b", None, "primary")
+        assert standby["behind_ms"] is not None and standby["drill"]["took_ms"] > 0
 
 
 def test_a_slow_subscriber_gets_each_message_once(bin_dir):
