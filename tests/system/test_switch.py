@@ -83,7 +83,7 @@ def test_the_console_shows_the_standby_and_its_drill(bin_dir):
     def drilled():
         return next((site for site in browser("GET /archive")["standbys"] if site["role"] == "standby" and "drill" in site), None)
 
-    with two_sites(bin_dir, console=True, standby={"console": False}) as sites:
+    with two_sites(bin_dir, console=True) as sites:
         browser = Browser(sites.a.env["WEIR_CONSOLE_URL"], Administrator(sites.a).key)
         sites.ctl(sites.b, "site drill")
         sites.ctl(sites.b, "site follow")
