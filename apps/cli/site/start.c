@@ -17,6 +17,7 @@ enum {
     SITE_POLL_CALL_MS = 2000,
     SITE_WAIT_MS = 3600 * 1000,
     SITE_TELL_MS = 10000, /* what is awaited is printed when it has stayed the same for so long */
+    SITE_FIRST_SURVEY_MS = 60000,
     SITE_FIRST_CHECK_MS = 8000, /* a new standby's obstacle counts when it has lasted so long */
 };
 
@@ -136,7 +137,9 @@ static bool site_follows(const Weir__ArchiveStatus *status, const void *context,
         progress->status = STATUS_BUSY;
         return false;
     }
-    bool has_looked = own->release[0] != '\0' || status->time_ms > own->silent_ms;
+    /* On a busy machine, the archivist's restart and first survey can take most of a minute. */
+    bool has_looked =
+        own->release[0] != '\0' || status->time_ms > own->silent_ms + SITE_FIRST_SURVEY_MS;
     *until_ms = *until_ms == 0 && has_looked ? clock_steady_ms() + SITE_FIRST_CHECK_MS : *until_ms;
     bool is_final = *until_ms != 0 && clock_steady_ms() > *until_ms;
     (void)error_set(progress, is_final ? STATUS_UNAVAILABLE : STATUS_BUSY,
