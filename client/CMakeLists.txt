@@ -11,7 +11,7 @@ weir_library(weir_client
     SOURCES handle/handle.c handle/host.c handle/find.c handle/names.c
             producer/producer.c producer/gather.c producer/giveup.c producer/flush.c producer/future.c producer/stats.c
             producer/lane.c producer/marks.c producer/move.c producer/open.c
-            reader/reader.c reader/read.c reader/push.c reader/expiry.c reader/health.c reader/block.c reader/details.c reader/fetch.c reader/verify.c
+            reader/reader.c reader/open.c reader/read.c reader/push.c reader/expiry.c reader/health.c reader/block.c reader/details.c reader/fetch.c reader/verify.c
             consumer/open.c consumer/shell.c consumer/sync.c consumer/lease.c consumer/pool.c consumer/pause.c consumer/trouble.c
             consumer/dead_letters.c consumer/delivery.c consumer/position.c consumer/tip.c
             admin/streams.c admin/ask.c admin/kafka_groups.c admin/trim.c admin/apps.c admin/reshard.c admin/describe.c admin/lists.c admin/keys.c admin/key_session.c admin/moves.c admin/balance.c admin/controllers.c admin/limits.c admin/keyring.c admin/rights.c admin/control.c admin/process.c admin/definitions.c admin/events.c admin/queues.c admin/topics.c

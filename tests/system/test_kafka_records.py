@@ -56,6 +56,8 @@ def test_every_reader_gets_what_every_writer_wrote(archive, kafka, storage, tmp_
         assert {record.get("EncryptionType") for record in records} == {"KMS" if "encrypted" in storage else None}
     assert topic.read_by_libweir() == topic.read_by_consumer() == topic.read_by_consumer("weir", "--push") == topic.written
     assert topic.read_by_libweir("weir", "--tail", "3") == topic.written[-3:]
+    detailed = archive.cluster.run("weir", "get", topic.name, "--deaggregate", "--format", "%o %C %K %h\n").stdout
+    assert detailed == kafka.kcat("-C", "-t", topic.name, "-e", "-f", "%o %T %k %h\n").stdout
     topic.check_delivery_and_sql(tmp_path)
 
 

@@ -175,6 +175,18 @@ def test_a_function_gets_details_only_if_asked(rig):
             rig.ctl("delete", name, "--yes")
 
 
+def test_a_function_gets_the_same_details_in_a_redrive(rig):
+    topic = rig.topic((b"a", b"x", HEADERS))
+    with Subscriber(lambda request: 500) as function:
+        rig.ctl("target", "create", topic, "--function", function.url)
+        rig.start(topic, "--invoke", topic, "--details", "--retry", "1s", "--backup", "lake")
+        rig.wait(topic, lambda: rig.errors(topic), ["x"])
+        function.respond = lambda request: (200, b"")
+        rig.ctl("redrive", topic)
+        rig.wait(topic, lambda: [record["details"] for call in function.accepted() for record in call.json()["Records"]],
+                 [shown(key="a", headers=HEADERS_SHOWN, offset=0)])
+
+
 def test_a_transformation_sees_details_and_its_result_gets_the_columns(rig):
     def transform(request):
         return 200, {"records": [{"recordId": record["recordId"], "result": "Ok",
@@ -214,6 +226,20 @@ def test_get_and_consume_print_details_only_if_asked(cluster, rig):
         assert [row["details"] for row in printed(cluster, "consume", application, topic, "--details", "-n", "3", *options)] == wanted
     text = rig.topic((b"k" * 300, b"v", [("a", b"1"), ("b", None)]))
     assert cluster.run("weir", "get", text, "--format", "%K %h %C %P %o 100%%").stdout == f"{'k' * 300} a=1,b {CREATED_MS} 0 0 100%"
+
+
+def test_the_largest_records_and_batches_keep_their_details(cluster, rig):
+    mib, topic = 2**20, rig.kafka.create_topic(1, {"max.message.bytes": 10 * 2**20})
+    producer = confluent_kafka.Producer(rig.kafka.librdkafka({"compression.type": "zstd", "message.max.bytes": 13 * mib, "linger.ms": 500,
+                                                              "batch.size": 12 * mib, "batch.num.messages": 100000}))
+    large = [(b"k" * 256, b"v" * (10 * mib - 256), b"h" * (2 * mib - 40)), (b"k" * 9 * mib, b"v" * mib, b"h" * (2 * mib - 40))]
+    for batch in large[:1], large[1:], [(b"%d" % n, b"v", b"h%d" % n) for n in range(70000)]:
+        for key, value, header in batch:
+            producer.produce(topic, value, key, headers={"h": header})
+        assert producer.flush(120) == 0
+    lines = get_bytes(cluster, topic, "--format", "%K %v %h %o\n").stdout.splitlines()
+    assert [[len(word) for word in line.split()] for line in lines[:2]] == [[len(k), len(v), len(h) + 2, 1] for k, v, h in large]
+    assert lines[2:] == [b"%d v h=h%d %d" % (n, n, n + 2) for n in range(70000)]
 
 
 def test_offsets_are_those_of_kafkas_consumers_through_a_split(cluster, rig):

@@ -3,8 +3,10 @@
 #include <float.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/date.h"
+#include "base/text.h"
 #include "lib/record/times.h"
 
 enum { NUMBER_BYTES = 64, EXPONENT_MAX = 1000, MICROSECOND_DIGITS = 6 };
@@ -139,4 +141,12 @@ bool pg_type_rounds(struct pg_type type, const struct column *column, const stru
     default:
         return false;
     }
+}
+
+bool pg_type_holds_text(struct pg_type type, struct bytes text)
+{
+    enum { LENGTH_HEADER = 4 }; /* the modifier of varchar(10) is 14 */
+    return (type.oid == OID_TEXT || type.oid == OID_VARCHAR || type.oid == OID_BPCHAR) &&
+           (text.size == 0 || memchr(text.data, 0, text.size) == NULL) &&
+           (type.modifier < 0 || (int64_t)utf8_length(text) + LENGTH_HEADER <= type.modifier);
 }

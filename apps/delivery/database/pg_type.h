@@ -38,3 +38,6 @@ bool pg_type_accepts(struct pg_type type, bool is_array, const struct column *co
 
 /* Whether the server would store the value with fewer digits, which it does without an error. */
 bool pg_type_rounds(struct pg_type type, const struct column *column, const struct cell *cell);
+
+/* Whether it is a type for text that can store this text. */
+bool pg_type_holds_text(struct pg_type type, struct bytes text);

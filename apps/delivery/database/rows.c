@@ -493,15 +493,9 @@ static enum status add_cells(const struct columns *columns, const struct row *ro
 static bool holds_verbatim_key(const struct columns *columns, const struct rows *rows,
                                const struct row *row)
 {
-    enum { LENGTH_HEADER = 4 }; /* the modifier of varchar(10) is 14 */
     for (size_t i = 0; rows->table != NULL && rows->is_key != NULL && i < columns->count; i++) {
-        const struct pg_type type = rows->table[i].type;
-        const struct bytes text = row->cells[i].text;
         if (rows->is_key[i]) {
-            return (type.oid == OID_TEXT || type.oid == OID_VARCHAR || type.oid == OID_BPCHAR) &&
-                   text.size > 0 && memchr(text.data, 0, text.size) == NULL &&
-                   (type.modifier < 0 ||
-                    (int64_t)utf8_length(text) + LENGTH_HEADER <= type.modifier);
+            return pg_type_holds_text(rows->table[i].type, row->cells[i].text);
         }
     }
     return true;

@@ -13,8 +13,9 @@
 #define FAILED_FUNCTION   "function-failed"
 #define FAILED_ICEBERG    "iceberg-failed"
 
-#define INPUT_FORMAT_ERROR "InputFormat.ParseError"  /* a code of FAILED_PROCESSING */
-#define DECODING_ERROR     "Registry.DecodingFailed" /* ditto */
+#define INPUT_FORMAT_ERROR "InputFormat.ParseError"      /* a code of FAILED_PROCESSING */
+#define DETAILS_ERROR      "Delivery.DetailsUnavailable" /* another */
+#define DECODING_ERROR     "Registry.DecodingFailed"     /* ditto */
 
 struct failure {
     const char *type; /* one of those above: which members a line has, and their order */

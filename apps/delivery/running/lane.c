@@ -5,6 +5,7 @@
 #include <weir/metadata.h>
 
 #include "apps/delivery/function/function.h"
+#include "apps/delivery/record/failure.h"
 #include "apps/delivery/record/record.h"
 #include "apps/delivery/record/tombstone.h"
 #include "apps/delivery/running/running.h"
@@ -395,7 +396,7 @@ static void add_record(struct lane *lane, const struct weir_read_record *record,
     source.key.is_substitute = source.details == NULL && is_tombstone_without_key(lane, record);
     enum status status =
         source.details == NULL && spec_uses_details(&plan->spec)
-            ? record_fail(source.data, &item, "Delivery.DetailsUnavailable",
+            ? record_fail(source.data, &item, DETAILS_ERROR,
                           "A broker of release 1.2 has sent the record without its details. Finish "
                           "the upgrade, and rewind the delivery",
                           NULL, &lane->open)

@@ -31,7 +31,7 @@ static bool begins_with(const char *text, const char *beginning)
 static enum stage stage_of(const struct spec *old, const char *code)
 {
     if (begins_with(code, "Decompression.") || begins_with(code, "CloudWatchLogProcessing.") ||
-        strcmp(code, DECODING_ERROR) == 0) {
+        strcmp(code, DECODING_ERROR) == 0 || strcmp(code, DETAILS_ERROR) == 0) {
         return STAGE_RAW;
     }
     bool is_read = strcmp(code, INPUT_FORMAT_ERROR) != 0;
