@@ -63,7 +63,7 @@ static void add_key(const Weir__RingKey *key, void *context)
     grown[answer->reply.n_keys++] = copy;
 }
 
-static void send(struct answer *answer, struct session_call *call)
+static void send_ring_keys(struct answer *answer, struct session_call *call)
 {
     if (answer->failed) {
         reply_no_memory(call);
@@ -81,7 +81,7 @@ static void list(struct controller *c, struct session_call *call)
     struct answer answer = {.c = c};
     weir__ring_keys__init(&answer.reply);
     db_ring_each(c->db, add_key, &answer);
-    send(&answer, call);
+    send_ring_keys(&answer, call);
 }
 
 static void send_key(struct controller *c, struct session_call *call, const Weir__RingKey *key,
@@ -94,7 +94,7 @@ static void send_key(struct controller *c, struct session_call *call, const Weir
     if (with_uses) {
         ring_uses(c, key->id, &arena, &answer.reply);
     }
-    send(&answer, call);
+    send_ring_keys(&answer, call);
 }
 
 static void refuse_unknown(struct session_call *call, const char *name)

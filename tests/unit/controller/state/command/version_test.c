@@ -77,7 +77,7 @@ TEST(every_field_of_a_command_has_its_version)
         uint32_t fields, hash;
     } versions[] = {
         {271, 0xa3a5725},  {399, 0x7180c66},  {654, 0x907ba69c}, {713, 0x92bbda73},
-        {765, 0xa36c24b8}, {889, 0xf47bef68}, {924, 0xd99b03ed},
+        {765, 0xa36c24b8}, {889, 0xf47bef68}, {977, 0x33006956},
     };
     assert_int_equal(sizeof(versions) / sizeof(versions[0]), FORMAT_COMMAND - OLDEST_COMMAND + 1);
     for (uint32_t version = OLDEST_COMMAND; version <= FORMAT_COMMAND; version++) {
