@@ -20,6 +20,7 @@ enum {
     ASK_PENDING_MS = 20, /* between calls while a worker fetches the schema */
     ASK_FAILED_MS = 500, /* and after a failure */
     ASK_FOUND_MS = 3000, /* between calls that ask whether the target has changed */
+    IDLE_MS = 5000,      /* without such a call: the next record waits for its answer */
     OUTDATED_MS = 10000, /* a failure that nobody has asked about since is forgotten */
     SWEEP_ENTRIES = 256, /* that are added between two looks for outdated failures */
 };
@@ -54,6 +55,7 @@ struct registry {
     unsigned added;
     uint64_t generation; /* as in RegistryAnswer; 0: not known yet */
     uint64_t checked_ms; /* steady: when a call last began */
+    bool was_idle;       /* and no call has ended since, so the target may have changed unnoticed */
 };
 
 struct asking {
@@ -251,6 +253,7 @@ static void on_asked(const struct weir_error *error, void *context)
     struct asking *asking = context;
     struct registry *r = asking->registry;
     (void)pthread_mutex_lock(&r->lock);
+    r->was_idle = false;
     if (asking->answer != NULL) {
         follow_generation(r, asking->answer->generation);
     }
@@ -293,12 +296,14 @@ static bool ask_controllers(struct registry *r, struct schema_id id, uint64_t no
     *asking = (struct asking){.registry = r, .id = id};
     request.target = r->target;
     request.id = (ProtobufCBinaryData){.data = id.bytes, .len = id.size};
+    bool was_idle = now_ms - r->checked_ms >= IDLE_MS;
     r->checked_ms = now_ms;
     if (admin_ask(r->client, &question, ADMIN_CALL(ASK_MS, on_asked, asking)) != WEIR_OK) {
         free(asking);
         return false;
     }
     r->references++;
+    r->was_idle |= was_idle;
     return true;
 }
 
@@ -315,6 +320,11 @@ static void entry_advance(struct registry *r, struct entry *entry, uint64_t now_
             entry_set(r, entry, STATUS_BUSY, "it is being fetched");
         }
     }
+}
+
+static bool entry_is_awaited(const struct registry *r, const struct entry *entry)
+{
+    return entry->verdict.status == STATUS_BUSY || (entry->is_final && r->was_idle);
 }
 
 /* ---- readers ---- */
@@ -349,7 +359,7 @@ enum status registry_find(struct registry *r, const struct framing *framing, uin
     uint64_t now_ms = clock_steady_ms(), until_ms = now_ms + wait_ms;
     while ((entry = entry_get(r, &id, now_ms)) != NULL) {
         entry_advance(r, entry, now_ms);
-        if (entry->verdict.status != STATUS_BUSY || now_ms >= until_ms) {
+        if (!entry_is_awaited(r, entry) || now_ms >= until_ms) {
             break;
         }
         (void)clock_wait(&r->answered, &r->lock,
@@ -357,7 +367,11 @@ enum status registry_find(struct registry *r, const struct framing *framing, uin
         now_ms = clock_steady_ms();
     }
     enum status status = entry != NULL ? entry->verdict.status : STATUS_UNAVAILABLE;
-    if (status == STATUS_OK) {
+    if (entry != NULL && entry->is_final && r->was_idle) {
+        struct entry waiting = {.id = id};
+        entry_set(r, &waiting, STATUS_BUSY, "its target is being checked for changes");
+        status = error_set(error, STATUS_BUSY, "%s", waiting.verdict.text);
+    } else if (status == STATUS_OK) {
         *out = entry->schema;
     } else {
         (void)error_set(error, status, "%s", entry != NULL ? entry->verdict.text : "out of memory");
