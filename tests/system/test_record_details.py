@@ -308,6 +308,10 @@ def test_decoding_stops_at_a_schema_that_cannot_be_had(cluster, rig, framed):
         for words in ("get", topic), ("consume", "waits", topic):
             done = cluster.run("weir", *words, "--decode", check=False)
             assert done.returncode != 0 and done.stdout == TEA + "\n" and "schema 3 of registry schemas" in done.stderr
+        done = cluster.run("weir", "get", topic, "--where", "n = 1", check=False)
+        assert done.returncode != 0 and "schema 3 of registry schemas" in done.stderr
+        with Live(Browser(cluster.env["WEIR_CONSOLE_URL"], rig.kafka.key)) as live:
+            assert "schema 3 of registry schemas" in str(live.finish("searches", stream=topic, where=".n = 1")[1]["error"])
     finally:
         registry.outage = None
     wait_for("the consumer goes on at the record that it could not decode", 30,

@@ -104,12 +104,14 @@ static bool has_partition_key(const struct weir_read_record *record, const char 
     return bytes_equal(bytes_of(record->key, record->key_size), bytes_of_string(key));
 }
 
-/* The exit code. A record that can never be decoded is shown as it is stored. */
+/* The exit code. A record that can never be decoded is shown as it is stored. One that only waits for its
+ * schema might match --where, so it must not be passed over. */
 static int report_problem(const struct program *program, struct pick *pick,
                           const struct shown_record *shown)
 {
     char shard[WEIR_SHARD_ID_BYTES];
-    bool is_fatal = shown->may_decode_later && pick->decoding == DECODE_AS_ASKED;
+    bool is_fatal = shown->may_decode_later && (pick->decoding == DECODE_AS_ASKED ||
+                                                args_given(&program->args, "--where", 0) != NULL);
     if (pick->has_warned && !is_fatal) {
         return EXIT_CODE_OK;
     }

@@ -124,6 +124,12 @@ void record_scan_release(struct record_scan *scan)
 bool record_scan_matches(struct record_scan *scan, const struct shown_record *shown)
 {
     struct weir_read_record record = shown->readable;
+    if (shown->may_decode_later && !shown->is_data_decoded &&
+        scan->filter.search.condition.path.size >
+            0) { /* it might match, so the result would be short */
+        call_fail(scan->reading.call, FAULT_UNAVAILABLE, "%s", shown->problem);
+        return false;
+    }
     if (!bytes_equal(scan->filter.key, bytes_of(record.key, record.key_size))) {
         record.key = shown->stored->key; /* a filter may name the key in either form */
         record.key_size = shown->stored->key_size;
