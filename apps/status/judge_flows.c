@@ -378,7 +378,8 @@ static void add_changed_columns(struct judge *judge, struct phrases *p,
         p->about.code = CODE(table_rows_outdated);
         judge_add(
             judge, &p->about, WARNING,
-            with_acknowledgement(p->flow, "have Debezium take a new snapshot of the table", todo),
+            with_acknowledgement(
+                p->flow, "send the older rows again; with Debezium, take a new snapshot", todo),
             "the table of %s differs from its source: %s", p->who, flaws->outdated);
     }
 }

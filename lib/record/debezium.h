@@ -55,12 +55,20 @@ struct columns;
 /* A member that Weir's own schemas add to a field: its type, as columns_parse() reads it. */
 #define DEBEZIUM_COLUMN_TYPE "weir.type"
 
+struct debezium_table {
+    const struct columns *columns;
+    /* Whether a column is filled from outside the source's rows, so no schema has it. May be NULL. */
+    bool (*is_added)(const void *context, struct bytes name);
+    const void *context;
+};
+
 /* Cuts the first schema off, and appends its columns as columns_parse() reads them, with the types that
  * take the values of debezium_read(). Structs and maps are left to their values.
  *
  * A database logs no change of its rows when a column is renamed, or added with a default. If the schema
  * shows either against `table`, which may be NULL, a clause is added to `outdated`. NO_MEMORY. */
-NODISCARD enum status debezium_take_columns(struct bytes *schemas, const struct columns *table,
-                                            struct buf *out, char outdated[NOTICE_BYTES]);
+NODISCARD enum status debezium_take_columns(struct bytes *schemas,
+                                            const struct debezium_table *table, struct buf *out,
+                                            char outdated[NOTICE_BYTES]);
 /* The SQL type of a column that those call a string, such as "uuid". NULL: it is text, or unknown. */
 const char *debezium_sql_type(struct bytes schemas, struct bytes column);

@@ -112,18 +112,19 @@ static bool has_field(const struct node *fields, struct bytes name)
 
 /* A column of this type that the source no longer has, or NULL. Siblings and the columns that Weir or
  * Debezium adds have two underscores in their names. */
-static const struct column *former_column(const struct columns *table, const struct node *fields,
-                                          const char *declaration)
+static const struct column *former_column(const struct debezium_table *table,
+                                          const struct node *fields, const char *declaration)
 {
     AUTO(columns_release) struct columns added = {0};
     bool is_parsed = declaration != NULL && columns_parse(declaration, &added, NULL) == STATUS_OK;
-    for (size_t i = 0; is_parsed && i < table->count; i++) {
-        const struct column *column = &table->column[i];
+    for (size_t i = 0; is_parsed && i < table->columns->count; i++) {
+        const struct column *column = &table->columns->column[i];
         enum column_type type = added.column->type;
         /* Iceberg stores a smallint as an int. */
         bool is_alike =
             column->type == type || (column->type == COLUMN_INT && type == COLUMN_SMALLINT);
-        if (is_alike && column != table->rest && strstr(column->name, "__") == NULL &&
+        if (is_alike && column != table->columns->rest && strstr(column->name, "__") == NULL &&
+            (table->is_added == NULL || !table->is_added(table->context, column->spelling)) &&
             !has_field(fields, column->spelling)) {
             return column;
         }
@@ -132,7 +133,7 @@ static const struct column *former_column(const struct columns *table, const str
 }
 
 /* `field` is one of `fields`, and the table lacks it. */
-static void note_addition(const struct columns *table, const struct node *fields,
+static void note_addition(const struct debezium_table *table, const struct node *fields,
                           const struct node *field, const char *declaration,
                           char outdated[NOTICE_BYTES])
 {
@@ -155,7 +156,7 @@ static void note_addition(const struct columns *table, const struct node *fields
     clauses_add(outdated, NOTICE_BYTES, clause);
 }
 
-enum status debezium_take_columns(struct bytes *schemas, const struct columns *table,
+enum status debezium_take_columns(struct bytes *schemas, const struct debezium_table *table,
                                   struct buf *out, char outdated[NOTICE_BYTES])
 {
     AUTO(arena_release) struct arena arena = {0};
@@ -173,7 +174,7 @@ enum status debezium_take_columns(struct bytes *schemas, const struct columns *t
             continue;
         }
         struct bytes rest = arena_format(&arena, items != NULL ? " array<%s>" : " %s", type);
-        if (table != NULL && rest.size > 0 && column_find(table->all[0], name) == NULL) {
+        if (table != NULL && rest.size > 0 && column_find(table->columns->all[0], name) == NULL) {
             struct bytes declaration = arena_format(&arena, "x%s", (const char *)rest.data);
             note_addition(table, &fields, f, (const char *)declaration.data, outdated);
         }

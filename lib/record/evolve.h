@@ -40,6 +40,9 @@ struct evolve_rules {
     /* Whether a new top-level column cannot have this name. May be NULL. */
     bool (*forbids)(const void *context, struct bytes name);
     const void *context;
+    /* Whether the source's schema cannot have this column, because its writer adds it. May be NULL. */
+    bool (*adds)(const void *writer, struct bytes name);
+    const void *writer;
 };
 
 /* What is known of a top-level column. */

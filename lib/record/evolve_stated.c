@@ -32,7 +32,8 @@ enum status evolution_follow(struct evolution *e, struct bytes schemas)
         /* A file has no earlier rows. */
         bool has_rows = e->columns->count > 0 && e->rules.target != EVOLVE_FILES;
         size_t count = e->columns->count;
-        status = debezium_take_columns(&schemas, has_rows ? e->columns : NULL, &text, outdated);
+        const struct debezium_table table = {e->columns, e->rules.adds, e->rules.writer};
+        status = debezium_take_columns(&schemas, has_rows ? &table : NULL, &text, outdated);
         status = status == STATUS_OK ? apply_text(e, &text, total_max, false) : status;
         clauses_add(e->notices.outdated, NOTICE_BYTES, e->columns->count > count ? outdated : "");
     }

@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import threading
+import time
 import zlib
 
 import pytest
@@ -179,6 +180,18 @@ def test_stated_types_reach_iceberg_and_follow_the_schema(flow, readers):
     def findings():
         return flow.rig.cluster.run("weirctl", "health", "--json", "--timeout", "30s", check=False).stdout
     wait_until(lambda: "column rate was added with a default" in findings(), 40, findings, every=1)
+
+
+def test_a_metadata_column_is_not_taken_for_a_renamed_field(flow):
+    flow.put(flow.registry.add(avro_record("Note", id="long")) + avro(1))
+    flow.deliver("directory", "--metadata", "origin=header.origin")
+    flow.counts(1)
+    flow.put(flow.registry.add(avro_record("Note", id="long", remark=["null", "string"], seen="boolean")) + avro(2, 0, True))
+
+    def findings():
+        return flow.rig.cluster.run("weirctl", "health", "--json", "--timeout", "30s", check=False).stdout
+    wait_until(lambda: "column seen was added" in findings(), 40, findings, every=1)
+    assert "renamed to remark" not in findings()
 
 
 def test_stated_types_reach_postgres(flow, database):
@@ -372,6 +385,19 @@ def test_a_corrected_url_voids_the_schemas_of_the_old_one(flow):
         flow.registry.add(avro_record("Right", id="long"))
         flow.define(verb="update")
         wait_until(lambda: flow.put(header + avro(2)) or {"id": 2} in flow.lines(), 30, flow.lines, every=0.5)
+
+
+def test_an_idle_delivery_uses_no_schema_of_the_old_url(flow):
+    flow.put((header := flow.registry.add(avro_record("Move", debit="long", credit="long"))) + avro(1, 2))
+    flow.deliver("lake")
+    flow.counts(1)
+    with Registry() as flow.registry:
+        flow.registry.add(avro_record("Move", credit="long", debit="long"))
+        flow.define(verb="update")
+        time.sleep(6)  # longer than a reader trusts its schemas without asking
+        flow.put(*[header + avro(2, 1)] * 20)
+        flow.counts(21)
+    assert flow.lines() == [{"debit": 1, "credit": 2}] * 21
 
 
 def test_credentials_and_a_private_ca(flow, tmp_path):
