@@ -34,14 +34,14 @@ static void forget_archive(struct topic_archives *all, uint64_t id)
     free(topic);
 }
 
-/* False for the shared stream that the topic had before it got a longer archive. */
+/* False for the shared stream that the topic had before it got an archive. */
 static bool place_holds_archive(struct controller *c, const Weir__TopicRow *row, size_t place,
                                 struct arena *arena)
 {
     const Weir__TopicStream *stream = db_topic_stream_get(c->db, row->places[place]->stream, arena);
     return stream == NULL || stream->archive_of != 0 ||
            stream->retention_hours != c->options.topics.retention_hours ||
-           stream->retention_hours >= 24 * row->settings->archive_days;
+           !row->places[place]->precedes_archive;
 }
 
 /* False: out of memory. */

@@ -219,6 +219,33 @@ def test_a_team_that_is_full_of_undelivered_messages_gets_them(admin):
     assert "dropped" not in cluster.run("weirctl", "health", check=False).stdout
 
 
+def test_a_team_that_is_full_of_undelivered_messages_gets_them_into_a_stream(admin):
+    cluster, team = admin.cluster, new_team(admin.cluster, "--stored-bytes", "1GiB")
+    topic, kinesis = admin.sns.create_topic(Name=f"{team}-news")["TopicArn"], admin.client("kinesis", attempts=1)
+    cluster.create(stream := f"{team}-copies", 1)
+    admin.run("weir", "topic", "subscribe", f"{team}-news", f"stream:{stream}", "--raw", "--filter", '{"wanted": ["yes"]}')
+    cluster.local("term", "delivery-1")
+    admin.sns.publish(TopicArn=topic, Message="the first", MessageAttributes={"wanted": {"DataType": "String", "StringValue": "yes"}})
+    for _ in range(15):
+        admin.sns.publish(TopicArn=topic, Message=os.urandom(100 * KIB).hex())
+    cluster.run("weirctl", "team", "set", team, "--stored-bytes", "1MiB")
+    wait_for("the team is full", 30, lambda: rejection(kinesis.put_record, StreamName=stream, PartitionKey="k", Data="probe"))
+    cluster.local("start", "delivery-1")
+    wait_for("it arrives", 90, lambda: "the first" in cluster.run("weir", "get", stream, "--from", "trim-horizon").stdout)
+
+
+def test_a_new_archive_makes_no_messages_of_other_topics_count(admin):
+    cluster, team = admin.cluster, new_team(admin.cluster, "--stored-bytes", "1GiB")
+    busy, kept = (admin.sns.create_topic(Name=f"{team}-{name}")["TopicArn"] for name in ("busy", "kept"))
+    admin.sns.publish(TopicArn=busy, Message=os.urandom(100 * KIB).hex())
+    name = cluster.json("weirctl", "topic", "describe", f"{team}-busy")["streams"][-1]["stream"]
+    wait_for("its size is known", 30, lambda: next(log["bytes"] or 0 for log in cluster.json("weirctl", "space")["logs"] if log["name"] == name) > 100 * KIB)
+    wait_for("it is delivered", 60, lambda: use_of(cluster, team)["stored_bytes"]["topics"] == 0)
+    for days in 1, 7:
+        admin.sns.set_topic_attributes(TopicArn=kept, AttributeName="ArchivePolicy", AttributeValue=json.dumps({"MessageRetentionPeriod": days}))
+        assert use_of(cluster, team)["stored_bytes"]["topics"] == 0
+
+
 def test_fan_out_by_http_holds_publishes_back(admin, subscribers):
     team = new_team(admin.cluster, "--write-bytes", "10KiB")
     topic, sns = admin.sns.create_topic(Name=f"{team}-hooks")["TopicArn"], admin.client("sns", attempts=1)

@@ -197,8 +197,12 @@ static bool exceeds_quota(struct api *api, struct session_call *call, const stru
     struct batch_header h;
     struct token_batch original;
     struct error error;
-    if (quota_has_room(quota, net_now_ms(api->options.loop)) || !shard->open || shard->sealed ||
-        shard->seal_end != 0 || batch_header_decode(call->attachment, &h) != STATUS_OK ||
+    /* A subscription's copy into a stream is a worker's put. */
+    bool has_room = (call->caller.role == RPC_ROLE_WORKER
+                         ? quota_has_room_for_copy
+                         : quota_has_room)(quota, net_now_ms(api->options.loop));
+    if (has_room || !shard->open || shard->sealed || shard->seal_end != 0 ||
+        batch_header_decode(call->attachment, &h) != STATUS_OK ||
         shard_find_original(shard, &h, &original) != STATUS_OK) {
         return false;
     }

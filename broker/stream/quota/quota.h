@@ -36,8 +36,8 @@ struct quota *quotas_of_topic(struct quotas *all, const Weir__TopicRow *row);
 
 /* Whether a write of any size may come now: a large one leaves a debt. `quota` may be NULL. */
 bool quota_has_room(struct quota *quota, uint64_t now_ms);
-/* The same for a subscription's copy into a queue. It also has room if only the messages that topics
- * have yet to deliver make the team full. */
+/* The same for a subscription's copy into a queue or stream. It also has room if only the messages that
+ * topics have yet to deliver make the team full. */
 bool quota_has_room_for_copy(struct quota *quota, uint64_t now_ms);
 /* quota_has_room() and quota_reject() for a publish, which also waits for the team's fan-out. */
 NODISCARD enum status quota_admit_publish(struct quota *quota, uint64_t now_ms,

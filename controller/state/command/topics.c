@@ -2,6 +2,7 @@
 #include "controller/state/command/topics.h"
 
 #include "controller/state/command/teams.h"
+#include "proto/schema/command_version.h"
 #include "proto/schema/topic_settings.h"
 
 enum {
@@ -132,9 +133,18 @@ static bool update(struct queue_change *c, Weir__TopicRow *row, size_t old_bytes
     bool may_move = row->n_places == 0 || slices != 0 || has_new_key ||
                     days != row->settings->archive_days ||
                     (in->given & TOPIC_GIVEN(THROUGHPUT_BY_GROUP)) != 0;
-    return queue_change_tags(c, &row->tags, &row->n_tags, &tags) &&
-           topic_has_room(c, &row->base, old_bytes) &&
-           (!may_move || topic_place(c, row, slices, has_new_key));
+    if (!queue_change_tags(c, &row->tags, &row->n_tags, &tags) ||
+        !topic_has_room(c, &row->base, old_bytes) ||
+        (may_move && !topic_place(c, row, slices, has_new_key))) {
+        return false;
+    }
+    if (days == 0 && row->settings->archive_days != 0 &&
+        command_has_reached(c->db, COMMAND_VERSION_8)) {
+        for (size_t i = 0; i + 1 < row->n_places; i++) {
+            row->places[i]->precedes_archive = true;
+        }
+    }
+    return true;
 }
 
 /* ---- actions ---- */
