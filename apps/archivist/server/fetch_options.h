@@ -1,7 +1,7 @@
 /* The options of weir-archivist fetch-state, and the store that they name. Private to this folder. */
 #pragma once
 
-#include <stdio.h>
+#include <string.h>
 
 #include "lib/delivery/spec/target.h"
 
@@ -14,7 +14,10 @@ struct fetch_options {
 /* False: it does not fit. `text` may be NULL. */
 static inline bool copy_text(char *to, size_t size, const char *text)
 {
-    return (size_t)snprintf(to, size, "%s", text != NULL ? text : "") < size;
+    size_t length = text != NULL ? strlen(text) : 0, kept = length < size ? length : size - 1;
+    memcpy(to, text != NULL ? text : "", kept);
+    to[kept] = '\0';
+    return kept == length;
 }
 
 NODISCARD enum status fetch_make_target(const struct fetch_options *o, struct target *t,

@@ -77,7 +77,8 @@ struct path {
 static struct path path_of(const char *dir, const char *name)
 {
     struct path path;
-    (void)snprintf(path.text, sizeof(path.text), "%s/%s", dir, name);
+    (void)snprintf(path.text, sizeof(path.text), "%.*s/%.*s", PATH_BYTES, dir, HOST_BYTES + 32,
+                   name);
     return path;
 }
 
