@@ -3,6 +3,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <ftw.h>
 #include <limits.h>
 #include <stdbool.h>
@@ -15,12 +16,12 @@
 
 enum { SET_ASIDE_OPEN_DIRECTORIES = 16 };
 
-static bool set_aside_names(const char *const *prefixes, const char *name)
+static bool set_aside_names(const char *const *patterns, const char *name)
 {
-    while (*prefixes != NULL && strncmp(name, *prefixes, strlen(*prefixes)) != 0) {
-        prefixes++;
+    while (*patterns != NULL && fnmatch(*patterns, name, 0) != 0) {
+        patterns++;
     }
-    return *prefixes != NULL;
+    return *patterns != NULL;
 }
 
 static enum status set_aside_failed(struct error *error, const char *path, const char *name)
@@ -29,7 +30,7 @@ static enum status set_aside_failed(struct error *error, const char *path, const
                      strerror(errno));
 }
 
-enum status set_aside_files(const char *path, const char *const *prefixes, const char *aside,
+enum status set_aside_files(const char *path, const char *const *patterns, const char *aside,
                             struct error *error)
 {
     AUTO(close_fd) int from = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -43,7 +44,7 @@ enum status set_aside_files(const char *path, const char *const *prefixes, const
     }
     enum status status = STATUS_OK;
     for (const struct dirent *file; status == STATUS_OK && (file = readdir(listing)) != NULL;) {
-        if (set_aside_names(prefixes, file->d_name) &&
+        if (set_aside_names(patterns, file->d_name) &&
             renameat(from, file->d_name, to, file->d_name) != 0) {
             status = set_aside_failed(error, path, file->d_name);
         }

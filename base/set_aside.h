@@ -3,9 +3,10 @@
 
 #include "base/status.h"
 
-/* Durably moves the entries of the directory `path` that begin with one of the prefixes, which end
- * with NULL, into its subdirectory `aside`. After a crash it can be repeated. IO. */
-NODISCARD enum status set_aside_files(const char *path, const char *const *prefixes,
+/* Durably moves the entries of the directory `path` that match one of the patterns into its
+ * subdirectory `aside`. The patterns are the shell's, and end with NULL. After a crash it can be
+ * repeated. IO. */
+NODISCARD enum status set_aside_files(const char *path, const char *const *patterns,
                                       const char *aside, struct error *error);
 
 /* Deletes that subdirectory, as far as it can. */

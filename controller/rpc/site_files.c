@@ -112,9 +112,10 @@ enum status site_files_decide(const char *dir, struct error *error)
 static enum status site_files_leave_log(const char *dir, const Weir__SiteStart *start,
                                         struct error *error)
 {
-    static const char *const log[] = {"raft.",         "state.db",   "snapshot-", "restore",
-                                      "starts",        "own-starts", "stamps",    "rejoin",
-                                      SITE_FILE_START, NULL};
+    static const char *const log[] = {
+        "raft.*", "state.db*",  "snapshot-[0-9]*", "restore.db*", "restored", "restored-from",
+        "starts", "own-starts", "stamps",          "rejoin",      "rejoined", SITE_FILE_START,
+        NULL};
     char aside[40];
     (void)snprintf(aside, sizeof(aside), "set-aside-%" PRIu64, start->asked_ms / 1000);
     site_files_drop_state(dir, SITE_FILE_START, start->id);
