@@ -247,6 +247,7 @@ static bool check_cluster(const struct health_options *options, const struct wei
         judge_restore(&out->judge, archive);
         judge_archive_problems(&out->judge, archive);
         judge_site(&out->judge, whole_archive_status(archive));
+        out->is_standby = whole_archive_status(archive)->own_report != NULL;
     }
     bool is_restoring = archive != NULL && archive->shards_restoring > 0;
     weir_archive_free(archive);

@@ -21,6 +21,7 @@ struct health {
     enum weir_status flows, apps, queues, archive; /* OK, or why not all were checked */
     Weir__Flows *unhealthy;                        /* the flows that have findings; or NULL */
     bool aws_ports_checked;
+    bool is_standby;
 };
 
 /* OK even if the cluster is down: that is a finding. An error is the caller's, such as DENIED. */

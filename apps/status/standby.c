@@ -9,7 +9,7 @@
 
 #define SITE_STATUS_COMMAND "weirctl site status"
 
-static bool standby_is_silent(const Weir__ArchiveStatus *status, const Weir__SiteReport *report)
+bool standby_is_silent(const Weir__ArchiveStatus *status, const Weir__SiteReport *report)
 {
     return report->role != SITE_ROLE(PRIMARY) && status->time_ms > report->silent_ms;
 }

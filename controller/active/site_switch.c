@@ -137,8 +137,11 @@ static void switch_survey_shards(const struct controller *c, struct handover_fac
 static const char *switch_why_standby_is_not_ready(const struct controller *c, const char *name)
 {
     const Weir__SiteReport *report = standby_report(c, name);
+    if (standby_survey(c, &(uint64_t){0}) == NULL) {
+        return "the active controller has not read the standbys' reports yet: retry";
+    }
     if (report == NULL || report->role == SITE_ROLE(PRIMARY)) {
-        return "no standby of that name follows the archive: see weirctl site status";
+        return "no standby of that name has reported yet: weirctl site status lists the standbys";
     }
     if (report->role != SITE_ROLE(STANDBY)) {
         return "it runs a drill, or is taking over: see weirctl site status";
@@ -279,14 +282,20 @@ static const char *switch_obstacle(const struct controller *c, const Weir__SiteS
 {
     const Weir__ClusterSettings *settings = watch_settings(c->watch);
     const Weir__ArchiveSettings *archive = settings->archive;
+    if (site_is_standby(settings)) {
+        return "this cluster is a standby: run the switch at the primary";
+    }
+    if (site_was_handed_over(settings)) {
+        return "this site has already handed the cluster over: see weirctl site status at the other site";
+    }
+    if (site_handover(settings) != NULL) {
+        return "a switch is already under way, and goes on by itself: see weirctl site status";
+    }
     if (site_refusal(settings) != NULL) {
         return site_refusal(settings);
     }
     if (archive == NULL || !archive->covers_all || settings->site == NULL) {
         return "the cluster does not archive everything: run weirctl archive set --all";
-    }
-    if (site_handover(settings) != NULL) {
-        return "another switch is under way";
     }
     if (site_is_new(settings) || db_archive_count(c->db, ARCHIVE_RESTORING) > 0 ||
         (settings->site->is_restored && !site_has_claimed(settings))) {

@@ -281,8 +281,9 @@ static bool standby_has_news(const struct controller *c)
         return false;
     }
     const Weir__SiteReport *stored = standby_report(c, settings->site->home->name);
-    return site_is_standby(settings) ? standby_of(c)->survey != NULL
-                                     : stored != NULL && stored->role != SITE_ROLE(PRIMARY);
+    return site_is_standby(settings)
+               ? standby_of(c)->survey != NULL
+               : stored != NULL && stored->role != SITE_ROLE(PRIMARY) && standby_is_own(c, stored);
 }
 
 static bool standby_hears(const struct controller *c, uint32_t controller)

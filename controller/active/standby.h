@@ -21,6 +21,8 @@ bool standby_is_to_be_founded(const struct controller *c);
 Weir__SiteReport standby_own_report(const struct controller *c);
 /* The last report of another site, borrowed likewise. NULL: there is none. */
 const Weir__SiteReport *standby_report(const struct controller *c, const char *name);
+/* Whether this site has written that report itself. */
+bool standby_is_own(const struct controller *c, const Weir__SiteReport *report);
 uint32_t standby_live_brokers(const struct controller *c);
 /* Fills in the site and all reports. */
 void standby_describe(const struct controller *c, struct arena *arena, Weir__ArchiveStatus *out);

@@ -58,6 +58,12 @@ static enum status site_make_home(struct site_request *r)
     if (!site_name_is_good(home->name)) {
         return error_set(&r->error, STATUS_INVALID, SITE_NAME_RULE);
     }
+    /* Under that name it would obey its own claim, and take over beside its successor. */
+    if (site_was_handed_over(r->settings) && strcmp(home->name, r->site->handover->to) == 0) {
+        return error_set(&r->error, STATUS_INVALID,
+                         "the new primary is called %s: choose another name with --name",
+                         home->name);
+    }
     if (home->target[0] == '\0') {
         return error_set(&r->error, STATUS_INVALID,
                          "name the primary's archive with --target, --bucket and --prefix");
@@ -155,8 +161,9 @@ static enum status site_control_takeover(struct site_request *r)
     }
     if (!r->in->accept_loss) {
         return error_set(&r->error, STATUS_INVALID,
-                         "a takeover stops the primary for good, and lacks what that has not "
-                         "archived: confirm with --accept-loss");
+                         "a takeover stops the primary for good, and loses what it has not "
+                         "archived: confirm with --accept-loss. If the primary still works, "
+                         "weirctl site switch there loses nothing");
     }
     r->start.then_takes_over = ends_drill;
     r->start.home = ends_drill ? r->site->home : NULL;

@@ -71,10 +71,19 @@ Weir__SiteReport standby_own_report(const struct controller *c)
     return report;
 }
 
-static bool standby_is_own(const struct controller *c, const Weir__SiteReport *report)
+/* A primary finds the report that it wrote as a standby. But its own standby may have the same name, as
+ * when the primary b gets a new standby with the default name. */
+bool standby_is_own(const struct controller *c, const Weir__SiteReport *report)
 {
-    const Weir__Site *site = watch_settings(c->watch)->site;
-    return site != NULL && site->home != NULL && strcmp(site->home->name, report->name) == 0;
+    const Weir__ClusterSettings *settings = watch_settings(c->watch);
+    const Weir__Site *site = settings->site;
+    if (site == NULL || site->home == NULL || strcmp(site->home->name, report->name) != 0) {
+        return false;
+    }
+    bool drills_since = report->role == SITE_ROLE(DRILL) && site->began != NULL &&
+                        report->time_ms > site->began->asked_ms;
+    return site_is_standby(settings) || settings->archive == NULL ||
+           !(report->line == settings->archive->line || drills_since);
 }
 
 const Weir__SiteReport *standby_report(const struct controller *c, const char *name)

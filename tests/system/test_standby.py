@@ -63,6 +63,7 @@ def test_a_standby_takes_over_and_the_old_site_becomes_the_standby(sites):
     assert (other["name"], other["followed_line"]) == ("b", sites.status(a)["line"])
     for site in a, b:
         sites.wait(site, "it is healthy", lambda site=site: not sites.findings(site))
+    assert "this site is a standby" in sites.ctl(b, "health").stdout
     assert "--accept-loss" in sites.ctl(b, "site takeover", check=False).stderr
     assert "archive of its own" in sites.ctl(a, "site follow", check=False).stderr
     assert not sites.objects("^claims/")
@@ -162,7 +163,11 @@ def test_a_drill_disturbs_nothing_and_a_takeover_ends_it(sites, subscriber, tmp_
     sites.wait_saved(a)
     calls, line = len(subscriber.requests), sites.status(a)["line"]
 
+    others = [pathlib.Path(b.dir, path) for path in ("broker-1/data/bulk-exports", "controller-1/data/restore.bak")]
+    for path in others:
+        path.write_text("an operator's file, whose name begins like one of the server's")
     drill = b.json("weirctl", "site", "drill")
+    assert all(path.exists() for path in others)
     assert (drill["role"], drill["last_drill"]["has_passed"], drill["last_drill"]["shards"], drill["last_drill"]["queues"]) == ("drill", True, 4, 1)
     assert sorted(get(b, "orders")) == ["one", "two"]
     assert put(b, "orders", "in the drill", check=False).returncode != 0
@@ -213,7 +218,7 @@ def stages(site, store):
         return lambda: glob.glob(f"{site.dir}/{pattern}")
     return {"the claim": lambda: glob.glob(f"{store}/*/*/claims/*"),
             "one controller has the state": has_files("controller-*/data/site-*.state"),
-            "one controller has decided": lambda: glob.glob(f"{site.dir}/controller-*/data/site-decided") or glob.glob(f"{site.dir}/controller-*/data/site-start"),
+            "one controller has decided": lambda: [path for name in ("decided", "start") for path in glob.glob(f"{site.dir}/controller-*/data/site-{name}")],
             "a broker starts over": lambda: any("so does this broker" in pathlib.Path(path).read_text() for path in glob.glob(f"{site.dir}/broker-*/log")),
             "a shard is restored": has_files("broker-*/data/shards/*")}
 
@@ -276,6 +281,32 @@ def test_new_machines_restore_a_lost_cluster_without_a_standby(sites):
     assert sorted(get(b, "orders")) == ["one", "two"]
 
 
+@pytest.mark.cluster(settings=["groups-per-dir=2"])
+def test_a_primary_switches_to_a_standby_of_its_own_name(sites):
+    a, b = sites.a, sites.b
+    fill(sites)
+    sites.ctl(b, TAKEOVER)
+    sites.wait_role(a, "replaced")
+    sites.ctl(a, "site follow --name b --discard")
+    sites.wait(b, "the primary sees its standby", lambda: [site["is_ready"] for site in sites.status(b)["sites"]] == [True])
+    sites.ctl(b, "site switch b")
+    assert "--name" in sites.ctl(b, "site follow", check=False).stderr
+    sites.wait(a, "the records are back", lambda: sites.status(a)["role"] == "primary" and sorted(get(a, "orders")) == ["one", "two"])
+    assert sites.status(b)["role"] == "replaced"
+
+
+def test_a_switch_is_refused_while_two_standbys_have_one_name(sites, bin_dir):
+    a = sites.a
+    with Cluster(bin_dir, controllers=1, deliveries=0, analysts=0) as twin:
+        join(twin, a)
+        TwoSites(a, twin, sites.store).follow()
+        sites.wait(a, "health names the cause", lambda: "two standbys" in sites.findings(a).get("standby_not_ready", {}).get("what", ""))
+        assert sites.ctl(a, "site switch b", check=False).returncode != 0
+        sites.ctl(twin, "site follow --name c")
+        sites.wait(a, "both are ready", lambda: [site["is_ready"] for site in sites.status(a)["sites"]] == [True, True])
+        assert sites.status(a)["role"] == "primary"
+
+
 def test_the_standby_keeps_its_own_address_and_keys_for_the_store(bin_dir, subscribers):
     def create_target(site, name, server, key):
         site.run("weirctl", "delivery", "target", "create", name, "--s3", f"http://127.0.0.1:{server.server_port}", "--path-style",
@@ -331,6 +362,7 @@ def test_both_sites_say_what_is_wrong_with_the_standby(sites):
     expect("standby_behind", a)
     expect("standby_too_old", a)
     expect("standby_silent", a, b)
+    assert "a takeover would lose" not in sites.ctl(a, "site status").stdout
     sites.ctl(a, "site forget b")
     assert not sites.findings(a) and not sites.objects("^sites/")
     b.local("start", "archivist-1")

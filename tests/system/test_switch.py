@@ -118,12 +118,13 @@ def test_a_switch_that_cannot_succeed_is_refused_or_given_up(bin_dir):
         sites.a.run("weir", "consume", "billing", "orders", "--from", "trim-horizon", "--count", "1")  # so writes pause for 6 s
         wait_ready(sites)
         assert "no standby" in sites.ctl(sites.a, "site switch c", check=False).stderr
-        assert "is a standby" in sites.ctl(sites.b, "site switch a", check=False).stderr
+        assert "run the switch at the primary" in sites.ctl(sites.b, "site switch a", check=False).stderr
         sites.ctl(sites.a, "stream archive scratch --off")
         assert "--accept-loss" in sites.ctl(sites.a, "site switch b", check=False).stderr
         sites.ctl(sites.a, "stream delete scratch --yes")
 
         with switching(sites, "writes are paused") as command:
+            assert "already under way" in sites.ctl(sites.a, "site switch b", check=False).stderr
             assert "switching" in sites.a.run("weir", "put", "orders", "--give-up", "1s", stdin="refused\n", check=False).stderr
             assert sites.status(sites.a)["role"] == "switching" and "site_switching" in sites.findings(sites.a)
             sites.a.local("kill", "controller-1")

@@ -49,6 +49,8 @@ struct standby {
     char release[STANDBY_RELEASE_BYTES];
     uint64_t claims_ms, look_ms, proof_ms, report_ms, clean_ms, start_ms;
     uint64_t proven_ms, proof_took_ms;
+    uint64_t reported_ms; /* the time_ms of the report that it has last stored; 0: not known */
+    uint64_t twin_ms;     /* until then it reports that another standby has its name */
 
     /* For the next start. */
     uint64_t claimed_line, claimed_ms, offered_ms;
@@ -327,6 +329,21 @@ static void standby_prepare_start(struct standby *s, const Weir__SiteStart *next
 
 /* ---- writing and deleting ---- */
 
+/* Two standbys of one name would both take over in a planned switch to that name. Each notices that the
+ * other overwrites its report, and says so there, so that the primary refuses the switch. */
+static bool standby_has_twin(struct standby *s, const Weir__SiteReport *own)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    Weir__SiteReport *stored = NULL;
+    struct error ignored;
+    if (s->reported_ms != 0 && own->role != SITE_ROLE(PRIMARY) &&
+        standby_read_report(s->lane, own->name, &arena, &stored, &ignored) == STATUS_OK &&
+        stored != NULL && stored->role != SITE_ROLE(PRIMARY) && stored->time_ms != s->reported_ms) {
+        s->twin_ms = clock_steady_ms() + 3 * standby_look_pause_ms(s);
+    }
+    return clock_steady_ms() < s->twin_ms;
+}
+
 /* Nothing is written to a place without the cluster's states, which may be the wrong one. */
 static void standby_report(struct standby *s)
 {
@@ -335,16 +352,21 @@ static void standby_report(struct standby *s)
         (s->reply->site->fence == SITE_FENCE(STANDBY) && s->lines.primary == NULL)) {
         return;
     }
+    Weir__SiteReport report = *own;
+    if (standby_has_twin(s, own)) {
+        report.obstacle = admin_text(
+            "two standbys have this name: stop one, or run weirctl site follow --name NAME there");
+    }
     char name[ARCHIVE_NAME_BYTES];
     struct error error = {0};
-    AUTO(free_pointer) uint8_t *packed = malloc(weir__site_report__get_packed_size(own) + 1);
+    AUTO(free_pointer) uint8_t *packed = malloc(weir__site_report__get_packed_size(&report) + 1);
     (void)snprintf(name, sizeof(name), SITE_REPORT_PREFIX "%s", own->name);
     enum status status =
         packed == NULL
             ? error_set(&error, STATUS_NO_MEMORY, "out of memory")
-            : standby_put(s->lane, name, bytes_of(packed, weir__site_report__pack(own, packed)),
+            : standby_put(s->lane, name, bytes_of(packed, weir__site_report__pack(&report, packed)),
                           &error);
-    (void)standby_note(s, WORK_REPORT, status, &error);
+    s->reported_ms = standby_note(s, WORK_REPORT, status, &error) ? own->time_ms : 0;
     s->report_ms = clock_steady_ms() + standby_look_pause_ms(s);
 }
 

@@ -44,6 +44,10 @@ NODISCARD enum status standby_read_claims(struct lane *lane, uint64_t only_line,
 NODISCARD enum status standby_read_reports(struct lane *lane, struct arena *arena,
                                            Weir__SiteSurvey *out, struct error *error);
 
+/* NULL in *out: that site has no report, or none that can be understood. */
+NODISCARD enum status standby_read_report(struct lane *lane, const char *site, struct arena *arena,
+                                          Weir__SiteReport **out, struct error *error);
+
 NODISCARD enum status standby_put(struct lane *lane, const char *name, struct bytes body,
                                   struct error *error);
 NODISCARD enum status standby_delete(struct lane *lane, const char *name, struct error *error);

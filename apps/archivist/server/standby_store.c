@@ -379,6 +379,24 @@ static void standby_make_printable(char *text)
     }
 }
 
+enum status standby_read_report(struct lane *lane, const char *site, struct arena *arena,
+                                Weir__SiteReport **out, struct error *error)
+{
+    char name[ARCHIVE_NAME_BYTES];
+    AUTO(buf_release) struct buf body = {0};
+    (void)snprintf(name, sizeof(name), SITE_REPORT_PREFIX "%s", site);
+    enum status status = standby_get(lane, name, STANDBY_REPORT_BYTES_MAX, &body, error);
+    Weir__SiteReport *report = weir__site_report__unpack(IN_ARENA(arena), body.size, body.data);
+    *out = report != NULL && strcmp(report->name, site) == 0 ? report : NULL;
+    if (*out != NULL) {
+        standby_make_printable(report->release);
+        standby_make_printable(report->primary_release);
+        standby_make_printable(report->obstacle);
+        standby_make_printable(report->drill != NULL ? report->drill->failure : report->name);
+    }
+    return status;
+}
+
 enum status standby_read_reports(struct lane *lane, struct arena *arena, Weir__SiteSurvey *out,
                                  struct error *error)
 {
@@ -392,18 +410,9 @@ enum status standby_read_reports(struct lane *lane, struct arena *arena, Weir__S
     out->n_reports = 0;
     out->reports = arena_take(arena, STANDBY_REPORTS_MAX * sizeof(Weir__SiteReport *));
     for (size_t i = 0; i < names.count && status == STATUS_OK && !arena->failed; i++) {
-        char name[ARCHIVE_NAME_BYTES];
-        AUTO(buf_release) struct buf body = {0};
-        (void)snprintf(name, sizeof(name), SITE_REPORT_PREFIX "%s", names.name[i]);
-        status = standby_get(lane, name, STANDBY_REPORT_BYTES_MAX, &body, error);
-        Weir__SiteReport *report = weir__site_report__unpack(IN_ARENA(arena), body.size, body.data);
-        if (report != NULL && strcmp(report->name, names.name[i]) == 0) {
-            standby_make_printable(report->release);
-            standby_make_printable(report->primary_release);
-            standby_make_printable(report->obstacle);
-            standby_make_printable(report->drill != NULL ? report->drill->failure : report->name);
-            out->reports[out->n_reports++] = report;
-        }
+        status =
+            standby_read_report(lane, names.name[i], arena, &out->reports[out->n_reports], error);
+        out->n_reports += out->reports[out->n_reports] != NULL;
     }
     return status;
 }

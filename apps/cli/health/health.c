@@ -107,7 +107,8 @@ static int print(const struct program *program, const struct health *health)
     if (judge->count == 0 && cluster != NULL) {
         char text[JUDGE_TEXT_BYTES];
         health_all_clear(cluster->streams, text);
-        (void)printf("healthy: %s\n", text);
+        (void)printf("healthy: %s\n",
+                     health->is_standby ? "this site is a standby, and serves no clients" : text);
     }
     print_findings(judge, true, "problem");
     print_findings(judge, false, "warning");

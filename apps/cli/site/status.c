@@ -9,14 +9,18 @@
 #include "client/admin/whole.h"
 #include "proto/schema/site_rules.h"
 
-static void site_print_following(const Weir__SiteReport *report)
+static void site_print_following(const Weir__ArchiveStatus *status, const Weir__SiteReport *report)
 {
     char behind[TEXT_DURATION_BYTES], when[TEXT_TIME_BYTES];
     if (report->line != 0) {
         text_duration(report->behind_ms, behind);
         (void)printf("follows      line %016" PRIx64 ", of release %s\n", report->line,
                      report->primary_release);
-        (void)printf("behind       a takeover would lose at most the last %s\n", behind);
+        if (standby_is_silent(status, report)) {
+            (void)printf("behind       not known\n");
+        } else {
+            (void)printf("behind       a takeover would lose at most the last %s\n", behind);
+        }
     }
     if (report->release[0] != '\0') {
         (void)printf("release      %s%s\n", report->release,
@@ -34,7 +38,7 @@ static void site_print_other(const Weir__ArchiveStatus *status, const Weir__Site
     standby_state_text(status, report, text);
     (void)printf("\nsite         %s\nrole         %s: %s\n", report->name,
                  standby_role_name(report), text);
-    site_print_following(report);
+    site_print_following(status, report);
     standby_drill_text(report->drill, text);
     (void)printf("last drill   %s\n", text);
 }
@@ -67,7 +71,7 @@ static int print_site(const struct program *program, const struct weir_archive *
     site_role_text(status, text);
     (void)printf("role         %s: %s\n", site_role_name(status), text);
     if (status->own_report != NULL) {
-        site_print_following(status->own_report);
+        site_print_following(status, status->own_report);
     } else {
         site_print_primary(status, archive);
     }
