@@ -6,6 +6,7 @@
 #include "base/stream_name.h"
 #include "lib/access/keys.h"
 #include "lib/access/private.h"
+#include "lib/access/queue_name.h"
 #include "lib/iam/rights/survey.h"
 
 /* One need on one resource. */
@@ -377,9 +378,7 @@ static enum access_verdict decide_stream_queue(const struct check *c, struct rig
 {
     char arn[ARN_BYTES];
     by_id.changed[0] = arn_format(scope_of(c->caller), ARN_STREAM_QUEUE, c->resource->name, arn);
-    if (probe(c, by_id).why == IAM_MISSING) {
-        by_id.other_arn = arn;
-    }
+    access_add_queue_name(c->caller->rights, &by_id, arn);
     return decide(c, &by_id);
 }
 

@@ -61,6 +61,23 @@ def test_streams_and_consumers(sam):
     assert '"n": 1' in sam.run("weir", "queue", "receive", "shop-orders/work", "-n", "1").stdout
 
 
+def test_a_queue_over_a_stream_is_judged_and_explained_by_its_name(admin, sam):
+    def explained(user, queue):
+        return admin.run("weirctl", "iam", "explain", user.name, "kinesis:DescribeQueue", queue, check=False).stdout.split()[0]
+
+    for queue in "shop-orders/open", "shop-orders/closed":
+        admin.run("weir", "queue", "create", queue)
+    assert explained(sam, "shop-orders/open") == "allowed"
+
+    dora = admin.user(name="dora")
+    statements = [{"Effect": "Allow", "Action": "kinesis:*", "Resource": "*"},
+                  {"Effect": "Deny", "Action": "kinesis:*", "Resource": "arn:aws:kinesis:*:*:queue/shop-*/closed"}]
+    admin.iam.put_user_policy(UserName="dora", PolicyName="most", PolicyDocument=json.dumps({"Version": "2012-10-17", "Statement": statements}))
+    wait_for("the grant holds", 20, lambda: dora.run("weir", "queue", "describe", "shop-orders/open", check=False).returncode == 0)
+    assert dora.run("weir", "queue", "describe", "shop-orders/closed", check=False).returncode == DENIED
+    assert [explained(dora, "shop-orders/" + name) for name in ("open", "closed")] == ["allowed", "denied"]
+
+
 def test_kafkas_topics_and_groups(cluster, sam):
     with Kafka.of(cluster, sam.key) as kafka:
         kafka.create_topic(name="shop-events")

@@ -6,6 +6,7 @@
 #include "controller/gateway/iam/internal.h"
 #include "lib/access/keys.h"
 #include "lib/access/native.h"
+#include "lib/access/queue_name.h"
 
 enum { POLICIES_MAX = 256, CONTEXT_MAX = 100, OTHER_RESULTS_MAX = 300 };
 
@@ -331,12 +332,17 @@ static void add_named_role(struct iam_call *call, const char *name, struct right
     }
 }
 
-/* For most actions, only some statements count in a policy of Kinesis. */
-static struct iam_decision decide_explained(struct rights *rights, struct rights_request request)
+/* For most actions, only some statements count in a policy of Kinesis. `named` is the second ARN of a
+ * queue over a stream, or NULL. */
+static struct iam_decision decide_explained(struct rights *rights, struct rights_request request,
+                                            const char *named)
 {
     if (request.policies[0] != NULL &&
         strncmp(request.action, "kinesis:", strlen("kinesis:")) == 0) {
         request.scope = access_policy_scope(request.action);
+    }
+    if (named != NULL) {
+        access_add_queue_name(rights, &request, named);
     }
     return rights_decide(rights, &request);
 }
@@ -348,9 +354,13 @@ static void evaluate(struct simulation *s, const char *action, const char *resou
     struct rights_request request = s->request;
     const Weir__QueueRow *queue = s->call->queue;
     char *arn = queue == NULL ? NULL : arena_take(s->call->arena, ARN_BYTES);
+    const char *named = NULL;
     if (arn != NULL &&
         strstr(request.action, queue->stream != 0 ? "kinesis:" : "sqs:") == request.action) {
-        (void)arn_of_queue((struct arn_scope){request.region, request.account}, queue, arn);
+        const struct arn_scope scope = {request.region, request.account};
+        (void)arn_of_queue(scope, queue, arn);
+        named = queue->stream != 0 ? arn_new(s->call->arena, scope, ARN_STREAM_QUEUE, queue->name)
+                                   : NULL;
         add_resource(&request, queue->tags, queue->n_tags, queue->settings->policy);
         s->request.resource = request.resource = arn;
     }
@@ -365,7 +375,7 @@ static void evaluate(struct simulation *s, const char *action, const char *resou
     }
     add_named_role(s->call, resource, &request);
     s->request.resource = request.resource;
-    struct iam_decision decision = decide_explained(s->call->rights, request);
+    struct iam_decision decision = decide_explained(s->call->rights, request, named);
     if (decision.is_allowed && lacks_key(s, resource)) {
         decision = (struct iam_decision){.why = IAM_MISSING};
     } else {
