@@ -25,8 +25,9 @@ enum { GIVEN_UP_NAME_BYTES = 40 };
 
 /* All that a broker stores, but for its audit log. Other files may be somebody else's. */
 static const char *const given_up_files[] = {
-    "identity",   "boot",   "origin", "roster",   "journal",   "shards",    "bulk",        "trash",
-    "quarantine", "escrow", "scrub",  "restored", "displaced", "duplicate", "accept-copy", NULL};
+    "identity", "boot",      "origin",    "roster",      "journal", "epochs",
+    "shards",   "bulk",      "trash",     "quarantine",  "escrow",  "scrub",
+    "restored", "displaced", "duplicate", "accept-copy", NULL};
 
 static enum status given_up_mark(const char *path, const char *aside, struct error *error)
 {
