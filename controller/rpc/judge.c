@@ -68,22 +68,13 @@ static bool judge_adoption(struct judgment *j, const Weir__AppControl *in,
     return is_allowed;
 }
 
-/* A team's people may ask too: the handler leaves out the applications that they cannot describe. */
-static enum access_rule listing_rule(const struct judgment *j)
-{
-    return !access_probe(&j->caller, ACCESS_weir_ListApplications, &access_cluster) &&
-                   access_probe(&j->caller, ACCESS_weir_DescribeStatus, &access_cluster)
-               ? ACCESS_weir_DescribeStatus
-               : ACCESS_weir_ListApplications;
-}
-
 static bool judge_app_control(struct judgment *j, const Weir__AppControl *in)
 {
     const struct access_resource own =
         rights_resource(j->c, ARN_APPLICATION, in->application, j->arena);
     switch (in->action) {
     case WEIR__APP_CONTROL__ACTION__LIST:
-        return judge_rule(j, listing_rule(j), access_cluster);
+        return judge_rule(j, ACCESS_weir_ListVisibleApplications, access_cluster);
     case WEIR__APP_CONTROL__ACTION__DESCRIBE:
     case WEIR__APP_CONTROL__ACTION__DESCRIBE_UNDO:
         return judge_rule(j, ACCESS_weir_DescribeApplication, own);

@@ -382,7 +382,8 @@ static enum access_verdict decide_stream_queue(const struct check *c, struct rig
     return decide(c, &by_id);
 }
 
-/* A team's people have weir:DescribeStatus in place of weir:DescribeCluster. */
+/* A team's people have weir:DescribeStatus in place of an action on the whole cluster. A Deny of
+ * that action still holds. */
 static enum access_verdict decide_status(const struct check *c, const struct rights_request *whole)
 {
     struct rights_request status = *whole;
@@ -409,7 +410,8 @@ static enum access_verdict decide_need(const struct check *c)
         request.facts = &function;
         request.fact_count = 1;
     }
-    if (c->need == access_rules[ACCESS_weir_DescribeCluster].needs) {
+    if (c->need == access_rules[ACCESS_weir_DescribeCluster].needs ||
+        c->need == access_rules[ACCESS_weir_ListVisibleApplications].needs) {
         return decide_status(c, &request);
     }
     if (r->kind == ARN_STREAM_QUEUE && r->queue != NULL) {

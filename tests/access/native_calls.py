@@ -86,7 +86,7 @@ def applications():
     yield change("weir_ConsumeApplication new_app SOURCE=stream", "weir consume {new_app} {stream} -n 1", "weir consume {new_app} {stream} -n 1 --push",
                  given="record")
     yield change("weir_AdoptApplication new_app SOURCE=kcl_app", "weirctl app adopt {kcl_app} {new_app}")
-    yield look("weir_ListApplications", "weirctl app list")
+    yield look("weir_ListApplications; weir_ListVisibleApplications", "weirctl app list")
     yield look("weir_DescribeApplication app", "weirctl app describe {app}", "GET /apps/{app}", "GET /apps/{app}/reset from=latest")
     yield look("weir_DescribeApplication app", "GET /apps", shows="{app}", lookups="kinesis:ListShards", any_action=True)
     yield look("weir_DescribeApplication app", "GET /history of=app/{app} range=3h", any_action=True)
