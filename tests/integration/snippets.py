@@ -129,6 +129,7 @@ TYPED = [
     Typed("docs/reference/sql-scaling.md", "weirctl stream create"),
     Typed("docs/reference/sql-scaling.md", "weirctl sql describe", settles=True),
     Typed("docs/reference/sql-statements.md", '{"table"', "Acme Incorporated", QUERY, run="weir sql replay app.sql typed"),
+    Typed("docs/reference/upgrade-notes.md", "weirctl upgrade check", "going back", ready="weirctl upgrade check && weirctl health"),
 
     Typed("docs/using/analytics.md", "CREATE TABLE", run="cp typed app.sql"),
     # tests/integration/library.py runs the page's C program, which puts these records.
