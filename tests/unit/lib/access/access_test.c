@@ -64,9 +64,11 @@ TEST(each_need_is_required_and_a_deny_always_holds)
             (void)snprintf(denied, sizeof(denied),
                            ALLOW_ALL ",{\"Effect\":\"Deny\",\"Action\":\"%s\",\"Resource\":\"*\"}",
                            need->action);
+            bool status_suffices =
+                rule == ACCESS_weir_DescribeCluster || rule == ACCESS_weir_ListVisibleApplications;
             (void)snprintf(missing, sizeof(missing),
-                           "{\"Effect\":\"Allow\",\"NotAction\":\"%s\",\"Resource\":\"*\"}",
-                           need->action);
+                           "{\"Effect\":\"Allow\",\"NotAction\":[\"%s\"%s],\"Resource\":\"*\"}",
+                           need->action, status_suffices ? ",\"weir:DescribeStatus\"" : "");
             enum access_verdict no =
                 (need->flags & NEED_ON_KEY) != 0 ? ACCESS_KEY_DENIED : ACCESS_DENIED;
             assert_int_equal(verdict_of(ALLOW_ALL, true, rule, need), ACCESS_ALLOWED);

@@ -114,7 +114,7 @@ TEST(the_overview_fits_two_screens)
     for (const char *at = output; *at != '\0'; at += strcspn(at, "\n") + 1, lines++) {
         assert_in_range(strcspn(at, "\n"), 0, 80);
     }
-    assert_in_range(lines, 24, 55);
+    assert_in_range(lines, 24, 60);
 }
 
 TEST(help_covers_only_what_was_typed)

@@ -8,6 +8,7 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -310,8 +311,15 @@ TEST(a_retry_is_not_stored_while_no_file_can_be_opened)
     assert_int_equal(put.done, 1);
     uint64_t base = put.put.base_offset;
     world_restart(&w, 1);
+    struct rlimit usual; /* Near its limit, a process keeps no segment open after a read. */
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &usual), 0);
+    int next = dup(STDERR_FILENO);
+    assert_int_equal(close(next), 0);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){4 * (rlim_t)next, usual.rlim_max}),
+                     0);
     atomic_store(&descriptors, 1); /* for its last batch */
     world_elect(&w, 1, 2);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &usual), 0);
     assert_true(world_shard(&w, 1)->open);
     world_put(&w, 1, world_batch(3, 5, 1, 0), &put);
     world_settle(&w);
