@@ -120,6 +120,27 @@ def test_a_mapping_has_the_team_of_its_source(admin, subscribers):
     expect_amounts(cluster, team, {f"delivery/mapping.{mapping['UUID']}": {"delivered_bytes": 1000}})
 
 
+def test_tags_take_no_application_or_mapping_out_of_a_team_with_quotas(admin, subscribers):
+    cluster, team, free = admin.cluster, unique("team"), unique("team")
+    cluster.run("weirctl", "team", "set", team, "--tag", f"team={team}", "--stored-bytes", "1GiB")
+    cluster.run("weirctl", "team", "set", free, "--tag", f"team={free}")
+    sql, functions, name = admin.client("kinesisanalytics"), admin.client("lambda"), unique("tagged")
+    application = sql.create_application(ApplicationName=name, Tags=[{"Key": "team", "Value": team}])["ApplicationSummary"]["ApplicationARN"]
+    admin.sqs.create_queue(QueueName=name, tags={"team": team})
+    cluster.run("weirctl", "delivery", "target", "create", name, "--function", subscribers(lambda request: (200, {})).url)
+    mapping = functions.create_event_source_mapping(EventSourceArn=tenants.arn("sqs", name), FunctionName=name)["EventSourceMappingArn"]
+    changes = (lambda: sql.tag_resource(ResourceARN=application, Tags=[{"Key": "team", "Value": free}]),
+               lambda: sql.untag_resource(ResourceARN=application, TagKeys=["team"]),
+               lambda: functions.tag_resource(Resource=mapping, Tags={"team": free}))
+    for change in changes:
+        assert f"out of team {team}" in str(rejection(change))
+    sql.tag_resource(ResourceARN=application, Tags=[{"Key": "colour", "Value": "red"}])
+    functions.tag_resource(Resource=mapping, Tags={"colour": "red"})
+    cluster.run("weirctl", "team", "set", team, "--stored-bytes", "none")
+    for change in changes:
+        change()
+
+
 def test_a_retention_by_size_frees_a_full_team(admin):
     team, kinesis = new_team(admin.cluster, "--stored-bytes", "2MiB"), admin.client("kinesis", attempts=1)
     admin.cluster.create(stream := f"{team}-logs", 1)

@@ -9,6 +9,7 @@
 #include "controller/state/command/internal.h"
 #include "controller/state/command/teams.h"
 #include "controller/state/db/definition_tags.h"
+#include "controller/state/db/owner.h"
 #include "lib/delivery/spec/spec.h"
 #include "lib/delivery/spec/target.h"
 #include "proto/schema/command_version.h"
@@ -217,6 +218,28 @@ static size_t merge_secrets(const Weir__Definition *row, const Weir__Definition 
     return count;
 }
 
+/* The tags in the body of an SQL application or a delivery may choose its team. The quotas of a team
+ * of release 1.2 count neither, and that release lets them leave. */
+static bool stays_in_team(struct db *db, const Weir__Definition *row, struct bytes body,
+                          struct db_result *result)
+{
+    const enum arn_kind kind = strcmp(row->kind, "sql") == 0 ? ARN_SQL : ARN_DELIVERY;
+    if (kind != ARN_SQL && strcmp(row->kind, SPEC_KIND) != 0) {
+        return true;
+    }
+    AUTO(arena_release) struct arena arena = {0};
+    AUTO(free_settings) Weir__ClusterSettings *settings = db_settings_get(db);
+    if (settings == NULL) {
+        result->status = STATUS_NO_MEMORY;
+        return false;
+    }
+    const Weir__Team *from = db_owner(db, settings, kind, row->name, &arena).team;
+    return from == NULL || !from->counts_all ||
+           teams_allow_move(db, settings, from,
+                            db_owner_with_body(db, settings, kind, row->name, body, &arena).team,
+                            NULL, result);
+}
+
 static void update(struct db *db, const Weir__Definition *row, const Weir__Definition *in,
                    struct db_result *result)
 {
@@ -229,7 +252,8 @@ static void update(struct db *db, const Weir__Definition *row, const Weir__Defin
         return;
     }
     if (in->body.len > 0) {
-        if (!teams_allow_body(db, in, result)) {
+        if (!teams_allow_body(db, in, result) ||
+            !stays_in_team(db, row, bytes_of(in->body.data, in->body.len), result)) {
             return;
         }
         next.version++;

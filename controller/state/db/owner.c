@@ -15,6 +15,7 @@ struct owner_search {
     struct db *db;
     const Weir__ClusterSettings *settings;
     struct arena *arena;
+    struct bytes next_body; /* if not empty, it stands for the stored body of the definition */
 };
 
 static const struct owner cluster_as_owner = {ARN_CLUSTER, "", NULL};
@@ -36,6 +37,9 @@ static const char *name_in_arena(const struct owner_search *s, struct bytes text
 /* Empty if there is no such definition. */
 static struct bytes newest_body(const struct owner_search *s, const char *kind, const char *name)
 {
+    if (s->next_body.size > 0) {
+        return s->next_body;
+    }
     AUTO(buf_release) struct buf body = {0};
     Weir__Definition *row = db_definition_find(s->db, kind, name);
     bool exists = row != NULL && db_definition_body_get(s->db, row->id, row->version, &body);
@@ -236,7 +240,7 @@ struct owner db_owner(struct db *db, const Weir__ClusterSettings *settings, enum
                       const char *name, struct arena *arena)
 {
     static const Weir__ClusterSettings without_teams = WEIR__CLUSTER_SETTINGS__INIT;
-    const struct owner_search s = {db, settings != NULL ? settings : &without_teams, arena};
+    const struct owner_search s = {db, settings != NULL ? settings : &without_teams, arena, {0}};
     switch (name == NULL ? ARN_CLUSTER : kind) { /* no default: a new kind must be decided here */
     case ARN_STREAM:
     case ARN_CONSUMER:
@@ -279,6 +283,15 @@ struct owner db_owner(struct db *db, const Weir__ClusterSettings *settings, enum
 struct owner db_owner_of_exchange(struct db *db, const Weir__ClusterSettings *settings,
                                   const Weir__StreamAttributes *attributes, struct arena *arena)
 {
-    const char *name = application_in_tags(&(struct owner_search){db, settings, arena}, attributes);
+    const char *name =
+        application_in_tags(&(struct owner_search){db, settings, arena, {0}}, attributes);
     return db_owner(db, settings, ARN_SQL, name, arena);
+}
+
+struct owner db_owner_with_body(struct db *db, const Weir__ClusterSettings *settings,
+                                enum arn_kind kind, const char *name, struct bytes body,
+                                struct arena *arena)
+{
+    const struct owner_search s = {db, settings, arena, body};
+    return kind == ARN_SQL ? named_owner(&s, kind, name) : owner_of_delivery(&s, name);
 }

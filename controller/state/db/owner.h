@@ -35,3 +35,8 @@ struct owner db_owner(struct db *db, const Weir__ClusterSettings *settings, enum
 /* The same for an exchange that is not stored yet. */
 struct owner db_owner_of_exchange(struct db *db, const Weir__ClusterSettings *settings,
                                   const Weir__StreamAttributes *attributes, struct arena *arena);
+
+/* The owner that an SQL application or a delivery would have if its definition had this body. */
+struct owner db_owner_with_body(struct db *db, const Weir__ClusterSettings *settings,
+                                enum arn_kind kind, const char *name, struct bytes body,
+                                struct arena *arena);
