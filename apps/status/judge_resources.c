@@ -108,10 +108,11 @@ static void judge_teams(struct judge *judge, const char *metrics)
     while (prom_next(&metrics, metric, "team", team, &used) &&
            prom_next(&again, metric, "quota", quota, &used)) {
         if (used >= 1 && strcmp(quota, "stored-bytes") == 0) {
-            judge_add(judge, ABOUT(CODE(team_storage_full), "cluster", team, command), PROBLEM,
-                      "have it consume or delete data, or raise the quota with weirctl team set",
-                      "team %s has reached its quota of stored bytes: its writes are rejected",
-                      team);
+            judge_add(
+                judge, ABOUT(CODE(team_storage_full), "cluster", team, command), PROBLEM,
+                "have it delete messages or streams, lower a retention-size or remove failing "
+                "subscriptions; or raise the quota with weirctl team set",
+                "team %s has reached its quota of stored bytes: its writes are rejected", team);
         } else if (used >= 1 && strcmp(quota, "write-bytes") == 0) {
             judge_add(judge, ABOUT(CODE(team_throttled), "cluster", team, command), WARNING,
                       "have it slow down, or raise the quota with weirctl team set",

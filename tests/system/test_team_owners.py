@@ -148,6 +148,10 @@ def test_a_retention_by_size_frees_a_full_team(admin):
     def put():
         return rejection(kinesis.put_record, StreamName=stream, PartitionKey="k", Data=os.urandom(50 * KIB))
     wait_for("the team is full", 60, lambda: "retention-size" in str(put()))
+    wait_for("health gives the same advice", 30, lambda: "retention-size" in admin.cluster.run("weirctl", "health", check=False).stdout)
+    expect_throughout(2, put, "a full team has written")  # until every loop has heard
+    said = admin.run("weir", "put", stream, "--give-up", "9s", stdin="late\n", check=False).stderr
+    assert said.index("are holding records back") < said.index("the delivery timeout passed")
     admin.run("weirctl", "stream", "retention-size", stream, "1MiB")
     wait_for("the team writes again", 60, lambda: not put())
 

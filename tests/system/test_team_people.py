@@ -144,6 +144,7 @@ def test_only_own_usage_quotas_and_health(cluster, admin, sam):
     assert {row["team"] for row in sam.json("weirctl", "usage")["rows"]} == {"shop"}
     assert [team["name"] for team in sam.json("weirctl", "team", "list")["teams"]] == ["shop"]
     assert near in codes(health_of(sam))
+    assert "some applications were not checked" in sam.run("weirctl", "health", check=False).stdout
     for command in "health", "metrics all", "disk list", "cluster status", "usage --team ads", "team describe ads", "top --once", "events", "queue ledgers":
         said = sam.run("weirctl", *command.split(), "--json", check=False).stdout
         assert '"ads' not in said, f"{command}: {said}"

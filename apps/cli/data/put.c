@@ -149,12 +149,20 @@ static void write_acks(struct put *put)
 static void tell_why(struct put *put)
 {
     struct weir_error error;
-    struct weir_cluster *cluster;
+    struct weir_cluster *cluster = NULL;
+    struct weir_producer_stats stats;
     char why[sizeof(put->told)];
-    if (weir_cluster_status(put->program->client, WHY_MS, &cluster, &error) != WEIR_OK) {
-        return;
+    bool is_known =
+        weir_cluster_status(put->program->client, WHY_MS, &cluster, &error) == WEIR_OK &&
+        judge_worst(cluster, clock_unix_ms(), why, sizeof(why));
+    weir_producer_stats(put->producer, &stats);
+    if (!is_known && stats.throttled > 0 &&
+        stats.records_pending > 0) { /* the status shows no quotas */
+        is_known = true;
+        (void)snprintf(why, sizeof(why),
+                       "the brokers are holding records back, as at a quota; see 'weirctl health'");
     }
-    if (judge_worst(cluster, clock_unix_ms(), why, sizeof(why)) && strcmp(why, put->told) != 0) {
+    if (is_known && strcmp(why, put->told) != 0) {
         memcpy(put->told, why, sizeof(why));
         (void)pthread_mutex_lock(&put->lock);
         (void)program_fail(put->program, WEIR_UNAVAILABLE, "%s", why);

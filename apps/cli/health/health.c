@@ -119,7 +119,8 @@ static int print(const struct program *program, const struct health *health)
     print_unchecked("queues", health->queues, "weir:DescribeCluster");
     print_unchecked("deliveries, SQL, topics and uploads", health->flows,
                     "an admin certificate or an access key");
-    print_unchecked("applications", health->apps, "weir:DescribeApplication on *");
+    print_unchecked(health->flows == WEIR_OK ? "some applications" : "applications", health->apps,
+                    "weir:DescribeApplication on *");
     print_unseen(health);
     if (cluster != NULL && !health->aws_ports_checked) {
         (void)printf(
