@@ -187,11 +187,11 @@ static struct table_limits table_limits_of(const struct server_config *config)
                                  .table_writes = config->table_writes};
 }
 
-static enum status open_controller(struct server *server, struct error *error)
+static struct controller_options controller_options_of(struct server *server)
 {
     const struct server_config *config = &server->config;
     const struct raft_node_server *self = self_in_list(server);
-    struct controller_options options = {
+    return (struct controller_options){
         .loop = server->loop,
         .tls = server->tls,
         .secrets = server->secrets,
@@ -244,6 +244,12 @@ static enum status open_controller(struct server *server, struct error *error)
         .has_restore_file = server_config_has_restore_file,
         .data = server,
     };
+}
+
+static enum status open_controller(struct server *server, struct error *error)
+{
+    const struct server_config *config = &server->config;
+    struct controller_options options = controller_options_of(server);
     describe_restore_file(server, &options);
     enum status status = doors_parse(config->endpoints, false, &options.doors, error);
     if (status != STATUS_OK) {

@@ -139,7 +139,7 @@ static int read_window(struct tail *tail, struct window *window)
                                                 .confirm_tip = true,
                                                 .deaggregate = program->deaggregate};
     struct weir_reader *reader = NULL;
-    struct weir_error error;
+    struct weir_error error = {0};
     if ((tail->pick->needs_details ? weir_reader_open_detailed : weir_reader_open)(
             program->client, tail->stream->name, window->shard->number, &options,
             program->timeout_ms, &reader, &error) != WEIR_OK) {

@@ -142,8 +142,8 @@ int worker_run(struct program *program, const struct weir_consumer_options *opti
     struct weir_processor with_end = *processor;
     with_end.stopped = on_stopped;
     (void)sem_init(&news, 0, 0);
-    struct weir_consumer *consumer;
-    struct weir_error error;
+    struct weir_consumer *consumer = NULL;
+    struct weir_error error = {0};
     if ((wants_details ? weir_consumer_open_detailed
                        : weir_consumer_open)(program->client, options, &with_end,
                                              program->timeout_ms, &consumer, &error) != WEIR_OK) {
