@@ -152,10 +152,15 @@ class SiteLoad(contextlib.ExitStack):
                 else:
                     self.sent["python"][number] = time.monotonic()
             producer.put(f'{{"n":{number}}}').add_done_callback(note)
+
+        def close():
+            with contextlib.suppress(weir.DeliveryError):  # note() has already seen each record that failed
+                producer.close()
         weir = import_weir(self.sites[0].bin, self.dir)
         handle = self.enter_context(weir.Client(self.env["WEIR_BOOTSTRAP"], ca_file=self.env["WEIR_CA"],
                                                 credentials=weir.Credentials(*administrator(self.sites[0]))))
         producer, consumer = handle.producer("items", delivery_timeout=600), handle.consumer("items", application="billing", start="trim-horizon")
+        self.callback(close)
         self.writers.repeat(PAUSE_S, put)
         self.readers.spawn(consumer.run, lambda batch: [self.trails["python"].add(record.data.decode()) for record in batch])
         self.callback(consumer.stop)
