@@ -47,6 +47,10 @@ static bool is_allowed(const struct access_caller *caller, const char *action,
     bool is_named = resource->arn == NULL;
     bool is_on_key = is_named && strncmp(action, "kms:", strlen("kms:")) == 0;
     enum access_rule rule = access_queue_rule(access_rule_of(action), resource);
+    if (rule == ACCESS_weir_DescribeStatus &&
+        !access_probe(caller, ACCESS_weir_DescribeCluster, &access_cluster)) {
+        return false; /* a Deny of weir:DescribeCluster holds for the status too */
+    }
     if (is_named && !is_on_key && access_kind(rule) == resource->kind) {
         return access_probe(caller, rule, resource);
     }
