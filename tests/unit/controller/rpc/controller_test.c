@@ -1,7 +1,14 @@
 #include "tests/unit/controller/rpc/rig.h"
 
+#include <pthread.h>
+#include <sqlite3.h>
+#include <stdatomic.h>
 #include <stdio.h>
+#include <unistd.h>
 
+#include "base/check.h"
+#include "controller/context/context.h"
+#include "controller/context/engine.h"
 #include "proto/schema/control.pb-c.h"
 #include "proto/schema/metadata.pb-c.h"
 #include "proto/schema/moves.pb-c.h"
@@ -218,6 +225,60 @@ TEST_IN(rig_setup, rig_teardown, a_leader_that_resigns_while_it_is_alive_is_repl
     char again[1024];
     describe(rig, again);
     assert_string_equal(again, got);
+}
+
+static atomic_bool log_is_held;
+static pthread_t test_thread;
+
+/* SQLite's writes. Those of the Raft log's own thread wait while the log is held. */
+static ssize_t pwrite_unless_held(int fd, const void *data, size_t size, off_t at)
+{
+    while (atomic_load(&log_is_held) && !pthread_equal(pthread_self(), test_thread)) {
+        (void)usleep(1000);
+    }
+    return pwrite(fd, data, size, at);
+}
+
+BEFORE_TESTS
+{
+    sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);
+    test_thread = pthread_self();
+    CHECK(vfs->xSetSystemCall(vfs, "pwrite64", (sqlite3_syscall_ptr)pwrite_unless_held) ==
+          SQLITE_OK);
+}
+
+/* The rig's clock stands still during a write, so this counts turns of the loop. */
+static bool has_waited_for_the_log(struct rig *rig)
+{
+    static unsigned turns;
+    return rig->controller->engine->pipeline.in_flight && ++turns > 100;
+}
+
+static int release_log_and_tear_down(void **state)
+{
+    atomic_store(&log_is_held, false);
+    return rig_teardown(state);
+}
+
+TEST_IN(rig_setup, release_log_and_tear_down, nobody_is_fenced_before_the_epoch_is_committed)
+{
+    struct rig *rig = *state;
+    rig_three_up(rig);
+    assert_int_equal(create(rig, "s", 1, 0), STATUS_OK);
+    expect(rig, "s:ACTIVE 0@1>1;");
+    Weir__MetadataUpdate *u = rig_metadata(rig, false);
+    uint64_t shard = (uint64_t)u->streams[0]->id << 32;
+    weir__metadata_update__free_unpacked(u, NULL);
+    unsigned fences = rig->broker[2].fences;
+    atomic_store(&log_is_held, true);
+    resign(rig, 1, 10, shard, 1);
+    rig_until(rig, has_waited_for_the_log);
+    atomic_store(&log_is_held, false);
+    assert_int_equal(rig->broker[2].fences, fences);
+    for (int i = 0; i < 300 && rig->broker[2].fences == fences; i++) {
+        rig_run_ms(rig, 10);
+    }
+    assert_true(rig->broker[2].fences > fences);
 }
 
 static bool broker_two_is_away(struct rig *rig)
