@@ -7,7 +7,8 @@ if(NOT "$ENV{WEIR_COMMIT}" STREQUAL "")
 elseif(EXISTS ${SOURCE}/.git) # and not a repository around an unpacked tree
     set(git git --no-optional-locks -C ${SOURCE})
     execute_process(COMMAND ${git} rev-parse HEAD OUTPUT_VARIABLE commit OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_QUIET)
-    execute_process(COMMAND ${git} status --porcelain --untracked-files=no OUTPUT_VARIABLE changes ERROR_QUIET)
+    # tests/run --record writes tests/costs while steps use the programs, which must not be linked again then.
+    execute_process(COMMAND ${git} status --porcelain --untracked-files=no -- . ":!tests/costs" OUTPUT_VARIABLE changes ERROR_QUIET)
 endif()
 
 string(SUBSTRING "${commit}" 0 12 commit)
