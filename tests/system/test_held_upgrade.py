@@ -56,7 +56,8 @@ class Workloads:
 
     def go_on(self):
         """Each gets new records, and must have every old and new result exactly once."""
-        self.topic.resume(self.cluster)
+        produced = self.topic.produce(self.cluster, 5)
+        assert self.topic.consume(self.cluster) == produced
         self.delivery.put(self.cluster, 10)
         self.delivery.wait_delivered(self.cluster, self.delivery.lines)
         self.totals.add(self.cluster, self.amounts, self.amounts + 10)
