@@ -17,13 +17,13 @@ class Store:
 
     def listing(self, bucket, query):
         prefix, entries = query.get("prefix", ""), {}
-        for name, body in sorted(self.objects.items()):
+        start = f"{bucket}/{prefix}"
+        for name, body in sorted(item for item in self.objects.copy().items() if item[0].startswith(start)):
             key = name.partition("/")[2]
-            if name.startswith(f"{bucket}/{prefix}"):
-                if "delimiter" in query and (end := key.find(query["delimiter"], len(prefix)) + 1):
-                    entries[key[:end]] = f"<CommonPrefixes><Prefix>{escape(key[:end])}</Prefix></CommonPrefixes>"
-                else:
-                    entries[key] = f"<Contents><Key>{escape(key)}</Key><Size>{len(body)}</Size></Contents>"
+            if "delimiter" in query and (end := key.find(query["delimiter"], len(prefix)) + 1):
+                entries[key[:end]] = f"<CommonPrefixes><Prefix>{escape(key[:end])}</Prefix></CommonPrefixes>"
+            else:
+                entries[key] = f"<Contents><Key>{escape(key)}</Key><Size>{len(body)}</Size></Contents>"
         return f"<ListBucketResult><IsTruncated>false</IsTruncated>{''.join(entries.values())}</ListBucketResult>".encode()
 
     def respond(self, request):
