@@ -66,7 +66,7 @@ enum format_role {
     X(RAFT_LOG, "raft-log", 1, 1, FORMAT_OF_CONTROLLERS)                                           \
     /* Commands in the Raft log (controller/state/command/version.c): raised for a new one,  \
      * or a new field of one. None is proposed before all controllers know it. */     \
-    X(COMMAND, "command", 8, 2, FORMAT_OF_CONTROLLERS)                                             \
+    X(COMMAND, "command", 9, 2, FORMAT_OF_CONTROLLERS)                                             \
     /* Tables of state.db, also in snapshots and backups (controller/state/db/schema.c). */        \
     X(STATE, "state", 7, 5, FORMAT_OF_CONTROLLERS)                                                 \
     X(BACKUP, "backup", 1, 1, FORMAT_OF_CONTROLLERS)                                               \

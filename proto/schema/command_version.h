@@ -13,3 +13,6 @@ enum { COMMAND_VERSION_7 = 7 };
 
 /* The first after release 1.2. */
 enum { COMMAND_VERSION_8 = 8 };
+
+/* The first after release 1.3. */
+enum { COMMAND_VERSION_9 = 9 };

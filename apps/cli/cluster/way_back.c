@@ -9,8 +9,8 @@
 #include "proto/schema/upgrade.pb-c.h"
 
 /* By the version of commands that each release introduced. */
-static const char *const releases[] = {
-    [2] = "0.1", [3] = "0.2", [4] = "0.3", [5] = "1.0", [6] = "1.1", [7] = "1.2", [8] = "1.3"};
+static const char *const releases[] = {[2] = "0.1", [3] = "0.2", [4] = "0.3", [5] = "1.0",
+                                       [6] = "1.1", [7] = "1.2", [8] = "1.3", [9] = "2.0"};
 _Static_assert(sizeof(releases) / sizeof(releases[0]) == FORMAT_COMMAND + 1,
                "a new version of commands needs the number of its release");
 

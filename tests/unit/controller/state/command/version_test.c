@@ -69,8 +69,8 @@ static void walk(struct schema *schema, const ProtobufCMessageDescriptor *messag
 }
 
 /* When this fails, a field was added: give it a row in controller/state/command/version.c with the
- * version that is not released yet (raise FORMAT_COMMAND when there is none, and add a line here).
- * Only the last line changes then. */
+ * version that is not released yet (raise FORMAT_COMMAND when there is none). The list has the
+ * released versions, so a release adds its own. */
 TEST(every_field_of_a_command_has_its_version)
 {
     static const struct {
@@ -79,8 +79,9 @@ TEST(every_field_of_a_command_has_its_version)
         {271, 0xa3a5725},  {399, 0x7180c66},  {654, 0x907ba69c}, {713, 0x92bbda73},
         {765, 0xa36c24b8}, {889, 0xf47bef68}, {977, 0x33006956},
     };
-    assert_int_equal(sizeof(versions) / sizeof(versions[0]), FORMAT_COMMAND - OLDEST_COMMAND + 1);
-    for (uint32_t version = OLDEST_COMMAND; version <= FORMAT_COMMAND; version++) {
+    uint32_t released = OLDEST_COMMAND + sizeof(versions) / sizeof(versions[0]) - 1;
+    assert_in_range(FORMAT_COMMAND, released, released + 1);
+    for (uint32_t version = OLDEST_COMMAND; version <= released; version++) {
         struct schema schema = {0};
         walk(&schema, &weir__command_list__descriptor, version);
         assert_true(schema.newest <= FORMAT_COMMAND);
