@@ -1,4 +1,4 @@
-/* weir: produce and consume from a terminal. */
+/* weir: the command line of a cluster. */
 #include "apps/cli/common/program.h"
 
 int main(int argc, char **argv)

@@ -1,4 +1,4 @@
-/* weirctl: inspect and operate a cluster. */
+/* weirctl: the second name of weir. */
 #include "apps/cli/common/program.h"
 
 int main(int argc, char **argv)

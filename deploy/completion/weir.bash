@@ -23,11 +23,11 @@ _weir() {
         case $word in
         @STREAM) word=$(_weir_names "$1" stream) ;;
         @PROFILE) word=$(_weir_names "$1" profile) ;;
-        @QUEUE) word=$(_weir_names weir queue) ;;
-        @TOPIC) word=$(_weir_names weirctl topic) ;;
+        @QUEUE) word=$(_weir_names "$1" queue) ;;
+        @TOPIC) word=$(_weir_names "$1" topic) ;;
         @VERB) word="put read manage send receive manage-queue publish subscribe manage-topic use invoke" ;;
-        @BROKER) word=$(_weir_names weirctl broker) ;;
-        @APP) word=$(_weir_names weirctl app) ;;
+        @BROKER) word=$(_weir_names "$1" broker) ;;
+        @APP) word=$(_weir_names "$1" app) ;;
         @POSITION) word="trim-horizon latest at-timestamp" ;;
         @FILE | @DIR | @PATH | @RECORDS)
             mapfile -O ${#COMPREPLY[@]} -t COMPREPLY < <(compgen -f -- "$current")

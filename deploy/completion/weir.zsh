@@ -15,11 +15,11 @@ _weir() {
         case $word in
         @STREAM) choices+=($(_weir_names "$program" stream)) ;;
         @PROFILE) choices+=($(_weir_names "$program" profile)) ;;
-        @QUEUE) choices+=($(_weir_names weir queue)) ;;
-        @TOPIC) choices+=($(_weir_names weirctl topic)) ;;
+        @QUEUE) choices+=($(_weir_names "$program" queue)) ;;
+        @TOPIC) choices+=($(_weir_names "$program" topic)) ;;
         @VERB) choices+=(put read manage send receive manage-queue publish subscribe manage-topic use invoke) ;;
-        @BROKER) choices+=($(_weir_names weirctl broker)) ;;
-        @APP) choices+=($(_weir_names weirctl app)) ;;
+        @BROKER) choices+=($(_weir_names "$program" broker)) ;;
+        @APP) choices+=($(_weir_names "$program" app)) ;;
         @POSITION) choices+=(trim-horizon latest at-timestamp) ;;
         @FILE | @DIR | @PATH | @RECORDS) _files && result=0 ;;
         @*) ;;

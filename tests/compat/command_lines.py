@@ -180,7 +180,7 @@ def options_in(reference: str) -> set[str]:
     """Such as "weir get --follow", and "weir get" itself."""
     found = set()
     for section in reference.split("\n### ")[1:]:
-        title = section.partition("\n")[0]
+        title = section.partition("\n")[0].replace("weirctl ", "weir ")  # both names have every command
         forms = re.findall(r"^\| `(-.*?)` \|", section, re.MULTILINE)
         found |= {title, *(f"{title} {option}" for form in forms for option in re.findall(r"(?:^|, )(--?[\w-]+)", form))}
     return found

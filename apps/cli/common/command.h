@@ -1,4 +1,4 @@
-/* The command table of a program. It decides which command lines are accepted, and is the source of
+/* The table of commands. It decides which command lines are accepted, and is the source of
  * --help, the manual pages, shell completion and docs/reference/cli.md. Pure.
  *
  * The rows are in apps/cli/commands:
@@ -39,11 +39,9 @@ struct command {
 };
 
 struct command_set {
-    const char *program; /* "weirctl" */
-    const char *summary;
+    const char *program; /* the name that was typed, for help and messages: "weir" or "weirctl" */
     const struct command *commands;
     size_t count;
-    const struct command_set *other; /* of the other program, to which help and errors point */
 };
 
 /* The options that every command accepts; ends with a NULL form. */

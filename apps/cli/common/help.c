@@ -2,8 +2,6 @@
 
 #include <string.h>
 
-#include "base/split.h"
-
 enum { TERMINAL_COLUMNS = 80, MARKDOWN_COLUMNS = 90, TERM_COLUMNS_MAX = 24 };
 
 static const struct command_option values[] = {
@@ -206,47 +204,11 @@ static bool is_in_group(const struct command *command, const struct command *gro
            command_matches(command, &(struct args){.words = {group->name}, .word_count = 1});
 }
 
-/* The word of a command's name that follows the typed ones; empty if there is none. */
-static struct bytes next_word(const struct command *command, const struct args *args)
+static void put_list_end(const struct page *page)
 {
-    struct bytes name = bytes_of_string(command_matches(command, args) ? command->name : "");
-    for (size_t i = 0; i < args->word_count; i++) {
-        (void)bytes_split(&name, ' ');
-    }
-    return bytes_split(&name, ' ');
-}
-
-static bool has_next_word(const struct command *rows, size_t count, const struct args *args,
-                          struct bytes word)
-{
-    while (count > 0 && !bytes_equal(next_word(&rows[count - 1], args), word)) {
-        count--;
-    }
-    return count > 0;
-}
-
-/* Ends a list of commands with those that only the other program has. */
-static void put_list_end(const struct page *page, const struct args *args)
-{
-    const struct command_set *set = page->set, *other = set->other;
-    char words[512] = "";
-    for (size_t i = 0; i < other->count; i++) {
-        struct bytes word = next_word(&other->commands[i], args);
-        size_t size = strlen(words);
-        if (word.size > 0 && !has_next_word(set->commands, set->count, args, word) &&
-            !has_next_word(other->commands, i, args, word)) {
-            (void)snprintf(words + size, sizeof(words) - size, "%s%.*s", size > 0 ? ", " : "",
-                           (int)word.size, (const char *)word.data);
-        }
-    }
     put_break(page);
-    if (words[0] != '\0') {
-        (void)fprintf(page->to, "More in '%s%s%s':\n  ", other->program,
-                      args->word_count > 0 ? " " : "", args->word_count > 0 ? args->words[0] : "");
-        (void)put_wrapped(page, words, 2);
-    }
     (void)fprintf(page->to, "Run '%s COMMAND --help' for a command's options and examples.\n",
-                  set->program);
+                  page->set->program);
 }
 
 static void put_overview(const struct page *page)
@@ -254,8 +216,10 @@ static void put_overview(const struct page *page)
     enum { NAME_COLUMNS = 13 };
     const struct command_set *set = page->set;
     const struct command *group = NULL;
-    (void)fprintf(page->to, "usage: %s COMMAND [ARGUMENTS] [OPTIONS]\n%s.\n", set->program,
-                  set->summary);
+    (void)fprintf(page->to,
+                  "usage: %s COMMAND [ARGUMENTS] [OPTIONS]\n\n"
+                  "Use and operate a Weir cluster. weir and weirctl have the same commands.\n",
+                  set->program);
     for (size_t i = 0; i < set->count; i++) {
         const struct command *row = &set->commands[i];
         if (row->kind == COMMAND_SECTION) {
@@ -265,7 +229,7 @@ static void put_overview(const struct page *page)
             group = row->kind == COMMAND_GROUP ? row : NULL;
         }
     }
-    put_list_end(page, &(struct args){0});
+    put_list_end(page);
 }
 
 static bool is_below(const struct command *command, const struct args *args)
@@ -290,7 +254,7 @@ static bool put_subcommands(const struct page *page, const struct args *args)
             put_item(page, set->commands[i].name, set->commands[i].summary, width);
         }
     }
-    put_list_end(page, args);
+    put_list_end(page);
     return true;
 }
 

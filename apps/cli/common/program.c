@@ -310,7 +310,7 @@ static const struct option {
 #undef PLACE
 };
 
-enum { OPTIONS_MAX = 256 };
+enum { OPTIONS_MAX = 384 };
 
 /* Adds the options of a command that are not in `all` yet. */
 static void add_options(const struct command_option *option, struct arg_option *all, size_t *count)
@@ -370,9 +370,6 @@ enum status program_parse(struct program *program, const struct command_set *set
         status = parse(program, set, argc, argv, error);
     }
     command = command_find(set, &program->args);
-    if (command == NULL && usage_is_elsewhere(set, &program->args)) {
-        return STATUS_OK; /* whatever its options are: usage_check() names the other program */
-    }
     if (status == STATUS_OK && command != NULL) {
         former_respell(program, command);
     }
@@ -494,7 +491,7 @@ static int print_help(struct program *program, const struct command_set *set)
             }
         }
     }
-    if (usage_is_elsewhere(set, args) || !help_print(set, args, format, stdout)) {
+    if (!help_print(set, args, format, stdout)) {
         (void)usage_check(set, args, stderr);
         return EXIT_CODE_USAGE;
     }

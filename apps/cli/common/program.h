@@ -1,5 +1,4 @@
-/* What the programs weir and weirctl share: options that both have, the connection, exit codes,
- * errors. */
+/* What all commands of weir and weirctl share: options, the connection, exit codes, errors. */
 #pragma once
 
 #include <weir/weir.h>
@@ -65,12 +64,11 @@ struct program {
     } limits;
 };
 
-/* Declares run_NAME() for each row of the command tables. */
+/* Declares run_NAME() for each row of the command table. */
 #define SECTION(title)
 #define GROUP(word, summary)
 #define COMMAND(id, ...) int run_##id(struct program *program, const char *const *words);
-#include "apps/cli/commands/weir.def"
-#include "apps/cli/commands/weirctl.def"
+#include "apps/cli/commands/all.def"
 #undef SECTION
 #undef GROUP
 #undef COMMAND

@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include "apps/cli/common/help.h"
-#include "base/minmax.h"
 #include "base/nearest.h"
 
 static void print_synopsis(const char *before, const struct command_set *set,
@@ -64,16 +63,6 @@ static const char *const synonyms[][2] = {
     {"keys", "key list"},
 };
 
-static bool has_command(const struct command_set *set, const char *name)
-{
-    for (size_t i = 0; i < set->count; i++) {
-        if (strcmp(set->commands[i].name, name) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* The command that was probably meant; NULL: nobody knows. */
 static const char *meant(const struct command_set *set, const struct args *args)
 {
@@ -83,7 +72,7 @@ static const char *meant(const struct command_set *set, const struct args *args)
     (void)snprintf(typed[1], sizeof(typed[1]), "%s", args->words[0]);
     for (size_t t = args->word_count > 1 ? 0 : 1; t < 2; t++) {
         for (size_t i = 0; i < sizeof(synonyms) / sizeof(synonyms[0]); i++) {
-            if (strcasecmp(typed[t], synonyms[i][0]) == 0 && has_command(set, synonyms[i][1])) {
+            if (strcasecmp(typed[t], synonyms[i][0]) == 0) {
                 return synonyms[i][1];
             }
         }
@@ -109,17 +98,12 @@ static void print_unknown_command(const struct command_set *set, const struct ar
         is_group |= is_of_group(&set->commands[i], args);
     }
     const char *likely = args->word_count == 0 ? NULL : meant(set, args);
-    const struct command_set *owner = set;
     char hint[128] = "";
-    if (likely == NULL && args->word_count > 0) {
-        owner = set->other;
-        likely = meant(owner, args);
-    }
     /* These are no misspelt "create" or "list": the group has a command for each setting. */
     bool is_change = is_group && args->word_count > 1 &&
                      (strcmp(args->words[1], "update") == 0 || strcmp(args->words[1], "set") == 0);
     if (likely != NULL && !is_change) {
-        (void)snprintf(hint, sizeof(hint), "; did you mean '%s %s'?", owner->program, likely);
+        (void)snprintf(hint, sizeof(hint), "; did you mean '%s %s'?", set->program, likely);
     }
     if (args->word_count == 0) {
         (void)fprintf(to, "%s: no command given\n", set->program);
@@ -183,53 +167,19 @@ static bool check_options(const struct command_set *set, const struct command *c
     return true;
 }
 
-/* How many of the words are, or begin, the name of a command. */
-static size_t known_words(const struct command_set *set, const struct args *args)
+/* "sql lst" is a misspelt subcommand, unless a file has that name. */
+static bool is_misspelt(const struct command *command, const struct args *args)
 {
-    size_t most = 0;
-    for (size_t i = 0; i < set->count; i++) {
-        if (command_matches(&set->commands[i], args)) {
-            most = max_u64(most, min_u64(command_name_words(&set->commands[i]), args->word_count));
-        }
-    }
-    return most;
-}
-
-bool usage_is_elsewhere(const struct command_set *set, const struct args *args)
-{
-    return known_words(set->other, args) > known_words(set, args);
-}
-
-/* In "sql", the programs share a word, and what follows it may be a command or a file. */
-static bool is_for_other(const struct command_set *set, const struct command *own,
-                         const struct args *args)
-{
-    if (usage_is_elsewhere(set, args)) {
-        return own == NULL || access(args->words[command_name_words(own)], F_OK) != 0;
-    }
-    return own == NULL && command_find(set->other, args) != NULL &&
-           (args->word_count == 1 ? args_given(args, "-c", 0) != NULL
-                                  : strchr(args->words[1], '.') != NULL);
-}
-
-static void print_elsewhere(const struct command_set *set, const struct args *args, FILE *to)
-{
-    const struct command_set *other = set->other;
-    size_t words = known_words(other, args);
-    (void)fprintf(to, "%s: this is a command of %s:\n", set->program, other->program);
-    for (const struct command *at = other->commands; at < other->commands + other->count; at++) {
-        if (command_matches(at, args) && command_name_words(at) >= words) {
-            print_synopsis("  ", other, at, to);
-        }
-    }
+    return strcmp(command->name, "sql") == 0 && args->word_count > 1 &&
+           strcmp(args->words[1], "-") != 0 && strpbrk(args->words[1], "./") == NULL &&
+           access(args->words[1], F_OK) != 0;
 }
 
 const struct command *usage_check(const struct command_set *set, const struct args *args, FILE *to)
 {
     const struct command *command = command_find(set, args);
-    if (is_for_other(set, command, args)) {
-        print_elsewhere(set, args, to);
-        return NULL;
+    if (command != NULL && is_misspelt(command, args)) {
+        command = NULL;
     }
     if (args->unknown != NULL) {
         (void)fprintf(to, "%s: unknown option %.60s", set->program, args->unknown);

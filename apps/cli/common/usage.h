@@ -9,6 +9,3 @@
  * number of arguments, a repeated option, or an option that the command would ignore, as in
  * "stream delete orders --shard 3". */
 const struct command *usage_check(const struct command_set *set, const struct args *args, FILE *to);
-
-/* Whether the words name a command or a group that only the other program has. */
-bool usage_is_elsewhere(const struct command_set *set, const struct args *args);

@@ -1,4 +1,4 @@
-/* The command tables, and the help, errors and completions that are made from them. */
+/* The command table, and the help, errors and completions that are made from it. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -66,17 +66,6 @@ static void check_spellings(const struct command *row)
     }
 }
 
-/* The other program runs it too, or names it. */
-static void check_pointer(const struct command_set *set, const struct command *row)
-{
-    char name[96];
-    (void)snprintf(name, sizeof(name), "%s %s", set->program, row->name);
-    const struct command *twin = type(set->other, VALIDATE, row->examples);
-    if (twin != NULL ? twin->run != row->run : strstr(output, name) == NULL) {
-        fail_msg("%s does not point to '%s':\n%s", set->other->program, name, output);
-    }
-}
-
 static void check_row(const struct command_set *set, const struct command *row)
 {
     assert_in_range(strlen(row->summary), 10, 70);
@@ -94,27 +83,26 @@ static void check_row(const struct command_set *set, const struct command *row)
     }
 }
 
-TEST(every_command_has_help_and_examples_that_parse)
+TEST(every_command_has_help_and_examples_that_parse_under_both_names)
 {
     const struct command_set *const sets[] = {weir, ctl};
     for (size_t s = 0; s < 2; s++) {
         for (size_t i = 0; i < sets[s]->count; i++) {
             if (sets[s]->commands[i].kind == COMMAND_ACTION) {
                 check_row(sets[s], &sets[s]->commands[i]);
-                check_pointer(sets[s], &sets[s]->commands[i]);
             }
         }
     }
 }
 
-TEST(the_overview_fits_two_screens)
+TEST(the_overview_fits_three_screens)
 {
     expect(ctl, HELP, "", "\n  delivery ");
     size_t lines = 0;
     for (const char *at = output; *at != '\0'; at += strcspn(at, "\n") + 1, lines++) {
         assert_in_range(strcspn(at, "\n"), 0, 80);
     }
-    assert_in_range(lines, 24, 60);
+    assert_in_range(lines, 24, 72);
 }
 
 TEST(help_covers_only_what_was_typed)
@@ -124,7 +112,8 @@ TEST(help_covers_only_what_was_typed)
     expect(ctl, HELP, "delivery target", "delivery target list");
     assert_null(strstr(output, "schema"));
     expect(weir, HELP, "sql", "sql discover");
-    expect(ctl, HELP, "queue", "More in 'weir queue':\n  create, list,");
+    expect(ctl, HELP, "queue", "queue send");
+    assert_non_null(strstr(output, "queue ledgers"));
 }
 
 TEST(mistakes_are_explained)
@@ -132,7 +121,8 @@ TEST(mistakes_are_explained)
     expect(weir, VALIDATE, "", "no command given");
     expect(weir, VALIDATE, "produce s", "unknown command 'produce'; did you mean 'weir put'?");
     expect(weir, VALIDATE, "stream burn", "  weir stream delete STREAM [OPTIONS]\n");
-    expect(ctl, VALIDATE, "produce s", "did you mean 'weir put'?");
+    expect(ctl, VALIDATE, "produce s", "did you mean 'weirctl put'?");
+    expect(ctl, VALIDATE, "sql lisst", "did you mean 'weirctl sql list'?");
     expect(ctl, VALIDATE, "stream update s", "unknown command 'stream update'\n");
     expect(weir, VALIDATE, "get s --since 1h --from 2h", "--from is given twice");
     expect(ctl, VALIDATE, "iam explain a put s --since 1h", "takes no --since");
