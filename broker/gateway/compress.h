@@ -4,8 +4,13 @@
 
 #include "proto/codec/codec.h"
 
-/* Whose batches are compressed: the configuration key kinesis-compression. */
-enum compress_scope { COMPRESS_NONE, COMPRESS_UNENCRYPTED, COMPRESS_ALL };
+/* Whose batches are compressed: the configuration key kinesis-compression. Each includes those before it. */
+enum compress_scope {
+    COMPRESS_NONE,
+    COMPRESS_UNENCRYPTED,
+    COMPRESS_AUTO, /* and the streams whose encryption began before release 2.0 */
+    COMPRESS_ALL,
+};
 
 enum {
     COMPRESS_PAYLOAD_MIN = 2048, /* less gains too little */

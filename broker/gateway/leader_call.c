@@ -81,9 +81,11 @@ bool gateway_compress(struct gateway_request *r, const struct route_stream *stre
                       struct bytes batch, struct buf *out)
 {
     enum compress_scope scope = r->options->compression;
-    return (scope == COMPRESS_ALL ||
-            (scope == COMPRESS_UNENCRYPTED && !stream->attributes->encrypted)) &&
-           compressor_pack(&r->gateway->compressor, stream->id, batch, out);
+    const Weir__StreamAttributes *a = stream->attributes;
+    enum compress_scope needed = !a->encrypted    ? COMPRESS_UNENCRYPTED
+                                 : a->hides_sizes ? COMPRESS_ALL
+                                                  : COMPRESS_AUTO;
+    return scope >= needed && compressor_pack(&r->gateway->compressor, stream->id, batch, out);
 }
 
 /* ---- retried puts ---- */

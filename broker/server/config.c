@@ -121,9 +121,9 @@ static const struct config_key keys[] = {
         "10.0.0.0/24, 10.0.1.7"),
     KEY("kinesis-deduplicate", CONFIG_BOOL, kinesis_deduplicate, "true",
         "deduplicate puts that an AWS SDK retries within ten minutes"),
-    KEY("kinesis-compression", CONFIG_STRING, kinesis_compression, "all",
+    KEY("kinesis-compression", CONFIG_STRING, kinesis_compression, "auto",
         "streams whose records from the Kinesis and Firehose APIs are stored compressed: all, "
-        "unencrypted, none"),
+        "unencrypted, none, or auto: those that are unencrypted or were encrypted before 2.0"),
     KEY("kinesis-local-reads", CONFIG_BOOL, kinesis_local_reads, "true",
         "serve large GetRecords and fan-out reads from this broker's replica instead of the leader's"),
     KEY("kinesis-clock-skew", CONFIG_DURATION, kinesis_clock_skew_ms, "5m",
@@ -254,10 +254,10 @@ NODISCARD static enum status check_threads(const struct server_config *c, struct
 NODISCARD static enum status check_compression(const struct server_config *c, struct error *error)
 {
     const char *scope = c->kinesis_compression;
-    if (strcmp(scope, "all") != 0 && strcmp(scope, "unencrypted") != 0 &&
-        strcmp(scope, "none") != 0) {
+    if (strcmp(scope, "auto") != 0 && strcmp(scope, "all") != 0 &&
+        strcmp(scope, "unencrypted") != 0 && strcmp(scope, "none") != 0) {
         return error_set(error, STATUS_INVALID,
-                         "kinesis-compression: '%s' is not all, unencrypted or none", scope);
+                         "kinesis-compression: '%s' is not auto, all, unencrypted or none", scope);
     }
     return STATUS_OK;
 }

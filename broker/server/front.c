@@ -66,6 +66,7 @@ static const struct token_keys *token_keys(void *context)
 static enum compress_scope compress_scope_of(const char *name)
 {
     return strcmp(name, "all") == 0           ? COMPRESS_ALL
+           : strcmp(name, "auto") == 0        ? COMPRESS_AUTO
            : strcmp(name, "unencrypted") == 0 ? COMPRESS_UNENCRYPTED
                                               : COMPRESS_NONE;
 }

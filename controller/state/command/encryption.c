@@ -155,6 +155,9 @@ bool control_encryption(struct control *c)
     if (!text_set(&a->key_id, in->encrypt ? in->key_id : "")) {
         return control_no_memory(c);
     }
+    if (!a->encrypted) {
+        a->hides_sizes = c->settings->command_version >= COMMAND_VERSION_9;
+    }
     a->encrypted = in->encrypt;
     return control_begin_update(c);
 }

@@ -234,6 +234,7 @@ static void restore_encryption(struct db *db, uint32_t stream, const Weir__Strea
         from->data_key_version >= old->data_key_version) {
         Weir__StreamAttributes merged = *old;
         merged.encrypted = from->encrypted;
+        merged.hides_sizes = from->hides_sizes;
         merged.key_id = from->key_id;
         merged.data_keys = from->data_keys;
         merged.n_data_keys = from->n_data_keys;

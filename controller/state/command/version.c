@@ -139,6 +139,7 @@ static const struct since {
     {&weir__cmd_archive__resumed__descriptor, 2100 /* ordinal_end */, 8},
     {&weir__cmd_flows__descriptor, 2310 /* fan_out */, 8},
     {&weir__team__descriptor, 7 /* counts_all */, 8},
+    {&weir__stream_attributes__descriptor, 2800 /* hides_sizes */, 9},
     {&weir__flow_increment__descriptor, 2310 /* notifications */, 8},
 };
 
