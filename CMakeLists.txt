@@ -3,7 +3,7 @@ option(WEIR_CLIENT_ONLY "Build only libweir, which needs fewer libraries" OFF)
 option(WEIR_CONSOLE "Build the web console, which needs esbuild and JavaScript libraries" ON)
 include(scripts/cmake/missing.cmake)
 
-project(weir VERSION 1.3.0 DESCRIPTION "A distributed stream store" LANGUAGES C)
+project(weir VERSION 2.0.0 DESCRIPTION "A distributed stream store" LANGUAGES C)
 
 set(CMAKE_C_STANDARD 11)
 set(CMAKE_C_EXTENSIONS OFF)

@@ -14,6 +14,7 @@
 #include "apps/status/risks.h"
 #include "apps/status/rules.h"
 #include "apps/status/site.h"
+#include "apps/status/upgrade.h"
 #include "base/address.h"
 #include "base/cleanup.h"
 #include "base/minmax.h"
@@ -216,6 +217,20 @@ static void check_drains(const struct health_options *options, const struct weir
     weir_moves_free(moves);
 }
 
+static void check_upgrade(const struct health_options *options, uint32_t timeout_ms,
+                          struct judge *judge)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    Weir__UpgradeStatus *upgrade = NULL;
+    enum weir_status status =
+        upgrade_status_get(options->client, timeout_ms, &arena, &upgrade, NULL);
+    if (status == WEIR_OK) {
+        judge_upgrade(judge, upgrade);
+    } else if (has_check_failed(status)) {
+        add_unchecked(judge, CODE(upgrade_unknown), "the upgrade", status);
+    }
+}
+
 /* The cluster's own findings depend on whether it is being restored. Returns that. */
 static bool check_cluster(const struct health_options *options, const struct weir_cluster *cluster,
                           uint32_t timeout_ms, struct health *out)
@@ -230,6 +245,7 @@ static bool check_cluster(const struct health_options *options, const struct wei
             add_unchecked(&out->judge, CODE(archive_unknown), "the archive", status);
         }
         check_drains(options, cluster, timeout_ms, &out->judge);
+        check_upgrade(options, timeout_ms, &out->judge);
         status = risks_get(options->client, timeout_ms, &arena, &risks, NULL);
         if (status != WEIR_OK && status != WEIR_UNSUPPORTED) {
             add_unchecked(&out->judge, CODE(risks_unknown), "the replicas", status);

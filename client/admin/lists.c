@@ -29,7 +29,6 @@ static int compare_names(const void *a, const void *b)
 
 struct counted_list {
     struct weir_stream_list list;
-    bool has_had_topics;
     struct open_count {
         uint32_t stream, shards;
         bool is_topic;
@@ -63,14 +62,8 @@ bool admin_is_topic(const struct weir_stream_list *list, size_t index)
     return count->is_topic;
 }
 
-bool admin_has_had_topics(const struct weir_stream_list *list)
-{
-    return ((const struct counted_list *)list)->has_had_topics;
-}
-
 static void count_open_shards(struct counted_list *all, const Weir__MetadataUpdate *update)
 {
-    all->has_had_topics = update->settings != NULL && update->settings->has_kafka;
     for (size_t i = 0; i < update->n_streams; i++) {
         all->counts[i].stream = update->streams[i]->id;
         const Weir__StreamAttributes *attributes = update->streams[i]->attributes;

@@ -15,8 +15,6 @@ uint64_t admin_stream_deleted_ms(const struct weir_stream *stream);
 uint32_t admin_open_shards(const struct weir_stream_list *list, size_t index);
 /* The same: whether it is a Kafka topic. */
 bool admin_is_topic(const struct weir_stream_list *list, size_t index);
-/* The same: whether any stream of the cluster has ever been one. */
-bool admin_has_had_topics(const struct weir_stream_list *list);
 
 /* For a result of weir_stream_list_cached(): whether the caller is denied the consumers of
  * list->streams[index]. */

@@ -48,6 +48,10 @@ enum {
     ELECTION_FRAME_SHARDS_MAX = 4000, /* in one FENCE or GRANT: 600 KiB */
 };
 
+/* Right behind the first command of a new cluster, which has no release to go back to: proposes the
+ * newest version of commands, unless a controller is known to be older. */
+void versions_begin_cluster(struct controller *c);
+
 /* Elections wait: a backup was restored, and not every broker has said what it knows better. */
 bool recall_holds(const struct controller *c);
 

@@ -19,6 +19,9 @@ static uint64_t begin(struct controller *c)
     first.account_id = account;
     first.region = region;
     command_of_ours(c, &COMMAND(BOOTSTRAP, bootstrap, &first), 1);
+    if (!db_meta(c->db)->has_cluster) {
+        versions_begin_cluster(c);
+    }
     return 0;
 }
 

@@ -5,9 +5,7 @@
 
 #include "base/check.h"
 #include "base/formats.h"
-
-/* A cluster that has recorded no version yet is new, and has no release to go back to. */
-enum { FIRST_RECORDED_VERSION = 4 };
+#include "proto/schema/command_version.h"
 
 void gate_init(struct gate *gate, uint32_t self)
 {
@@ -69,7 +67,7 @@ const struct gate_member *gate_holder(const struct gate *gate, uint32_t version)
             return &gate->member[i];
         }
     }
-    if (version <= gate->reached || gate->reached < FIRST_RECORDED_VERSION) {
+    if (version <= gate->reached || version <= COMMAND_VERSION_8) {
         return NULL;
     }
     for (uint32_t i = 0; i < gate->count; i++) {
@@ -77,14 +75,19 @@ const struct gate_member *gate_holder(const struct gate *gate, uint32_t version)
             return &gate->member[i];
         }
     }
-    return NULL;
+    return &gate->member[0];
 }
 
 void gate_text(const struct gate *gate, uint32_t version, char out[GATE_TEXT_BYTES])
 {
     const struct gate_member *holder = gate_holder(gate, version);
     CHECK(holder != NULL);
-    if (!gate_is_older(gate, holder, version)) {
+    bool is_older = gate_is_older(gate, holder, version);
+    if (!is_older && !holder->holds) {
+        (void)snprintf(out, GATE_TEXT_BYTES,
+                       "this waits for the end of the upgrade: see 'weirctl upgrade check', and "
+                       "then run 'weirctl upgrade finish'");
+    } else if (!is_older) {
         (void)snprintf(out, GATE_TEXT_BYTES,
                        "this waits for 'weirctl upgrade finish': controller-%u has hold-upgrade, "
                        "which keeps the earlier release's formats",

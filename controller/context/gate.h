@@ -5,10 +5,10 @@
  * a dead member goes on. One that has said nothing since this process started knows what the
  * replicated state says that all have reached.
  *
- * A member with the setting hold-upgrade holds back whatever is newer than the version that the
- * cluster has reached, exactly as an older member would. Suppose that a cluster at version 7 is
- * upgraded to a release with version 8: it goes on writing version 7, so that it can go back. The
- * command VERSION_REACHED is not held back, and ends the hold until the next upgrade.
+ * Whatever is newer than the version that the cluster has reached is held back, even if all members
+ * know it. Suppose that a cluster at version 8 is upgraded to a release with version 9: it goes on
+ * writing version 8, so that it can go back. The command VERSION_REACHED is not held back, and ends
+ * that (controller/active/versions.c).
  *
  * Pure: no clock, no I/O. One thread. */
 #pragma once
@@ -51,8 +51,8 @@ void gate_reach(struct gate *gate, uint32_t version);
  * propose. */
 bool gate_is_older(const struct gate *gate, const struct gate_member *member, uint32_t version);
 
-/* The first member that is older than `version`, or else the first that holds the upgrade to it.
- * NULL: commands of `version` may be proposed. */
+/* The first member that is older than `version`, or else, until the cluster has reached that
+ * version, one with hold-upgrade or any other. NULL: commands of `version` may be proposed. */
 const struct gate_member *gate_holder(const struct gate *gate, uint32_t version);
 
 /* Why the holder of `version` holds it back, and what to do. */

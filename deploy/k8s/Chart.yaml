@@ -3,6 +3,6 @@ apiVersion: v2
 name: weir
 description: A distributed stream store with the API of Amazon Kinesis
 type: application
-version: 1.3.0
-appVersion: "1.3.0"
+version: 2.0.0
+appVersion: "2.0.0"
 kubeVersion: ">=1.27.0-0"

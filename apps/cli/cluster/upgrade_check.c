@@ -8,6 +8,7 @@
 #include "apps/cli/cluster/upgrade.h"
 #include "apps/cli/cluster/way_back.h"
 #include "apps/status/risks.h"
+#include "apps/status/upgrade.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "client/admin/admin.h"
@@ -23,7 +24,8 @@ struct verdict {
     unsigned reasons, warnings;
     char *warning[WARNINGS_MAX];
     char next[WEIR_NODE_NAME_BYTES]; /* "": all run the same */
-    struct way_back way_back;
+    struct arena arena;
+    Weir__UpgradeStatus *status; /* in the arena */
 };
 
 static void against(struct verdict *v, const char *format, ...)
@@ -67,7 +69,7 @@ static void judge_controllers(struct verdict *v, const struct weir_cluster *clus
     }
 }
 
-/* A broker's state is that of its best disk. Up to release 1.0, its readiness ignores full ones. */
+/* A broker's state is that of its best disk. */
 static void judge_full_disks(struct verdict *v, const struct weir_cluster *cluster,
                              const struct weir_broker_status *broker)
 {
@@ -100,8 +102,6 @@ static void judge_brokers(struct verdict *v, const struct weir_cluster *cluster)
     }
 }
 
-static void said(void *to, enum upgrade_word word, const char *text);
-
 /* Describes the streams again after a pause. One that was deleted meanwhile does not count. */
 static enum weir_status count_still_lagging(struct program *program,
                                             struct weir_stream *const *streams, size_t count,
@@ -131,10 +131,6 @@ static enum weir_status judge_shards(struct program *program, struct verdict *v,
         weir_stream_list_all(program->client, program->timeout_ms, &list, error);
     if (status != WEIR_OK) {
         return status;
-    }
-    if (admin_has_had_topics(list)) {
-        said(v, UPGRADE_CAREFUL,
-             "the cluster has had Kafka topics, so no server can go back to 1.1 or older");
     }
     struct weir_stream **behind = calloc(list->count + 1, sizeof(struct weir_stream *));
     if (behind == NULL) {
@@ -184,22 +180,6 @@ static enum weir_status judge_shards(struct program *program, struct verdict *v,
     return status;
 }
 
-/* For controllers of release 1.0 and older. */
-static enum weir_status judge_moves(struct program *program, struct verdict *v,
-                                    struct weir_error *error)
-{
-    struct weir_moves *moves;
-    enum weir_status status =
-        weir_moves_status(program->client, program->timeout_ms, &moves, error);
-    if (status == WEIR_OK) {
-        if (moves->under_replicated > 0) {
-            against(v, "%u shards are under-replicated", moves->under_replicated);
-        }
-        weir_moves_free(moves);
-    }
-    return status;
-}
-
 static enum weir_status judge_copies(struct program *program, struct verdict *v,
                                      struct weir_error *error)
 {
@@ -208,7 +188,7 @@ static enum weir_status judge_copies(struct program *program, struct verdict *v,
     enum weir_status status =
         risks_get(program->client, program->timeout_ms, &arena, &risks, error);
     if (status != WEIR_OK) {
-        return status == WEIR_UNSUPPORTED ? judge_moves(program, v, error) : status;
+        return status;
     }
     if (risks->degraded > 0) {
         against(v, "%u shards are under-replicated", risks->degraded);
@@ -278,7 +258,7 @@ static enum weir_status judge_workers(struct program *program, struct verdict *v
     struct admin_read call = {RPC_FLOWS, &request.base, &weir__flows__descriptor, &arena, NULL};
     enum weir_status status = admin_read(program->client, &call, program->timeout_ms, error);
     if (status != WEIR_OK && status != WEIR_DENIED) {
-        return status == WEIR_UNSUPPORTED ? WEIR_OK : status;
+        return status;
     }
     const Weir__Flows *flows = status == WEIR_OK ? (const Weir__Flows *)call.reply : NULL;
     if (flows == NULL || flows->left_out > 0 || flows->is_incomplete ||
@@ -453,7 +433,9 @@ static enum weir_status judge_all(struct program *program, struct verdict *v,
     judge_processes(v, p);
     warn_of_filesystems(v, p);
     enum weir_status status = judge_releases(v, p, error);
-    status = status == WEIR_OK ? way_back_get(program, &v->way_back, error) : status;
+    status = status == WEIR_OK ? upgrade_status_get(program->client, program->timeout_ms, &v->arena,
+                                                    &v->status, error)
+                               : status;
     status = status == WEIR_OK ? judge_copies(program, v, error) : status;
     status = status == WEIR_OK ? judge_workers(program, v, error) : status;
     return status == WEIR_OK ? judge_shards(program, v, error) : status;
@@ -470,7 +452,7 @@ static int print_json(struct program *program, struct verdict *v)
     if (v->next[0] != '\0') {
         json_string(&v->json, "next", v->next);
     }
-    way_back_write(&v->way_back, &v->json);
+    way_back_write(v->status, &v->json);
     json_bool(&v->json, "safe", v->reasons == 0);
     json_object_end(&v->json);
     return program_print_json(program, &v->json);
@@ -478,7 +460,7 @@ static int print_json(struct program *program, struct verdict *v)
 
 static void print_verdict(const struct verdict *v)
 {
-    way_back_print(&v->way_back);
+    way_back_print(v->status);
     for (unsigned i = 0; i < v->warnings; i++) {
         (void)printf("careful: %s\n", v->warning[i]);
     }
@@ -528,6 +510,7 @@ int run_upgrade_check(struct program *program, const char *const *words)
     for (unsigned i = 0; i < v.warnings; i++) {
         free(v.warning[i]);
     }
+    arena_release(&v.arena);
     processes_release(&processes);
     return code;
 }

@@ -21,7 +21,7 @@ resources:
   - issuer.yaml
   - monitor.yaml
 images:
-  - {name: weir, newName: registry.example/weir, newTag: 1.3.0}
+  - {name: weir, newName: registry.example/weir, newTag: 2.0.0}
 patches:
   - path: broker.yaml
   - path: controller.yaml

@@ -14,7 +14,7 @@ resources:
   - certificates.yaml
   - tools.yaml
 images:
-  - {name: weir, newName: weir, newTag: 1.3.0}
+  - {name: weir, newName: weir, newTag: 2.0.0}
 patches:
   - path: broker.yaml
   - path: controller.yaml

@@ -106,31 +106,21 @@ TEST_IN(set_up, NULL, a_single_controller_waits_for_nobody)
     assert_int_equal(holder(8), 0);
 }
 
-TEST_IN(set_up, NULL, one_member_holds_an_upgrade_until_its_version_is_reached)
+TEST_IN(set_up, NULL, a_version_that_all_know_waits_until_it_is_reached)
 {
     char text[GATE_TEXT_BYTES];
-    gate_reach(&gate, 7);
-    gate_heard(&gate, 1, 8);
-    gate_heard(&gate, 3, 7);
-    gate_note_hold(&gate, 1, true);
-    assert_int_equal(holder(8), 3);
-    gate_heard(&gate, 3, 8);
-    assert_int_equal(holder(7), 0);
-    assert_int_equal(holder(8), 1);
-    gate_text(&gate, 8, text);
-    assert_non_null(strstr(text, "'weirctl upgrade finish': controller-1 has hold-upgrade"));
-    gate_note_hold(&gate, 1, false);
-    assert_int_equal(holder(8), 0);
-    gate_note_hold(&gate, 2, true);
-    assert_int_equal(holder(8), 2);
     gate_reach(&gate, 8);
-    assert_int_equal(holder(8), 0);
-}
-
-TEST_IN(set_up, NULL, a_new_cluster_is_not_held)
-{
-    gate_heard(&gate, 1, 8);
+    gate_heard(&gate, 1, 9);
     gate_heard(&gate, 3, 8);
-    gate_note_hold(&gate, 2, true);
+    assert_int_equal(holder(9), 3);
+    gate_heard(&gate, 3, 9);
     assert_int_equal(holder(8), 0);
+    assert_int_not_equal(holder(9), 0);
+    gate_text(&gate, 9, text);
+    assert_non_null(strstr(text, "waits for the end of the upgrade"));
+    gate_note_hold(&gate, 3, true);
+    gate_text(&gate, 9, text);
+    assert_non_null(strstr(text, "'weirctl upgrade finish': controller-3 has hold-upgrade"));
+    gate_reach(&gate, 9);
+    assert_int_equal(holder(9), 0);
 }
