@@ -280,7 +280,7 @@ static enum status wait_for_backup(const struct sending *s, struct progress *p, 
     if (p->receipt.is_open) {
         sink_rollback(s->sink);
     }
-    take_back(p, p->receipt.is_open);
+    take_back(p, has_transactions(p->destination));
     return error_set(error, STATUS_INVALID,
                      "a record was rejected, and no --backup is configured: %s%s",
                      is_read ? first.text : "",
