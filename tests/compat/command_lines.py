@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-"""Scripts for an earlier release still work. One cluster runs that release's programs, and another one runs today's.
+"""Scripts for the last release still work. One cluster runs that release's programs, and another one runs today's.
 
 Each example of that release's command reference is typed at both: by users with the common built-in policies, with --json, and in a
 script on a terminal. Exit codes, JSON fields and the headings of tables are compared, and today's programs must not ask a question.
 So are the options of all commands, and the actions that each built-in policy allows. What today's programs add is no difference.
 The allowed differences are in the file `differences`, and what the examples take for granted is in scenes.py.
 
-usage: command_lines.py --bin DIR [--release COMMIT] [--only TEXT] [--verbose yes]      the default is the last release"""
+usage: command_lines.py --bin DIR [--only TEXT] [--verbose yes]"""
 import concurrent.futures
 import contextlib
 import dataclasses
@@ -28,11 +28,12 @@ from collections.abc import Callable, Iterator
 from typing import Any, TypeVar
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "integration"))
+from allowed import Allowed  # noqa: E402
 from cluster import TREE, Cluster, Skipped, alone, arguments_of, expect, patient, run_all, skip_all, wait_until, with_modules  # noqa: E402
 from harness.clients import client  # noqa: E402
 from harness.oidc import Key  # noqa: E402
 from harness.retries import attempt  # noqa: E402
-from old_programs import commit_of, programs_of, releases  # noqa: E402
+from old_programs import programs_of, releases  # noqa: E402
 from scenes import FILES, FURTHER_LINES, INDEPENDENT, WORLD, Scene, scene_of  # noqa: E402
 
 T = TypeVar("T")
@@ -209,17 +210,10 @@ class Comparison:
         self.reference = git("show", f"{release}:docs/reference/cli.md")
         self.numbers = itertools.count(1)
         self.succeeded: set[str] = set()
-        rows = [line.split(" | ") for line in pathlib.Path(__file__).with_name("differences").read_text(encoding="utf-8").splitlines()
-                if line and not line.startswith("#")]
-        self.allowed = [pattern for names, pattern, _reason in rows if commit_of(release) in map(commit_of, names.split())]
-        self.used: set[str] = set()
+        self.allowed = Allowed("commands")
 
     def on_both(self, action: Callable[[Side], T]) -> list[T]:
         return list(self.pool.map(action, self.sides))
-
-    def forbidden(self, differences: list[str]) -> list[str]:
-        self.used |= {pattern for pattern in self.allowed for text in differences if re.match(pattern, text)}
-        return [text for text in differences if not any(re.match(pattern, text) for pattern in self.allowed)]
 
     def lines(self) -> list[str]:
         examples = re.findall(r"^Example: `(.*)`$", self.reference, re.MULTILINE)
@@ -250,7 +244,7 @@ class Comparison:
                 old, new = self.on_both(functools.partial(Side.type, script=script, way=way, until=scene.until))
                 typed = typed if old.code == new.code == DENIED else ""  # a denied command has left the scene as it was
                 label = f"as {way}" if way in USERS else way
-                found = self.forbidden([f"{line}: {label}: {text}" for text in compare(old, new, way)])
+                found = self.allowed.forbidden([f"{line}: {label}: {text}" for text in compare(old, new, way)])
                 if not found:
                     break
             wrong += [f"{text}\n    then: {(old.errors or old.output)[-300:]!r}\n    now:  {(new.errors or new.output)[-300:]!r}" for text in found]
@@ -272,14 +266,14 @@ class Comparison:
     def options_are_kept(self) -> str:
         today = subprocess.run([os.path.join(TREE, "docs/man/make-reference"), self.sides[1].cluster.bin], capture_output=True, text=True, check=True)
         before = options_in(self.reference)
-        wrong = self.forbidden([f"{name} is gone" for name in sorted(before - options_in(today.stdout))])
+        wrong = self.allowed.forbidden([f"{name} is gone" for name in sorted(before - options_in(today.stdout))])
         expect(not wrong, "\n".join(wrong))
         return f"{len(before)} commands and options"
 
     def policies_allow_the_same(self) -> str:
         actions = sorted(set(re.findall(r'"([a-z-]+:[A-Z]\w+)"', git("grep", "-h", ":", self.release, "--", "lib/access/rules"))))
         old, new = self.on_both(lambda side: allowed_actions(side, actions))
-        wrong = self.forbidden([f"policy {name}: {action} is {'no longer' if action in old[name] else 'now'} allowed"
+        wrong = self.allowed.forbidden([f"policy {name}: {action} is {'no longer' if action in old[name] else 'now'} allowed"
                                 for name in old for action in sorted(old[name] ^ new.get(name, set()))]
                                + [f"policy {name} is gone" for name in old if name not in new])
         expect(not wrong, "\n".join(wrong))
@@ -289,15 +283,15 @@ class Comparison:
         """Two clusters that fail alike would also have no difference."""
         lines = set(self.lines())
         expect(len(self.succeeded) > len(lines) * 2 / 3, f"only {len(self.succeeded)} of {len(lines)} lines succeed with {self.release}")
-        expect(self.used == set(self.allowed), f"these allowed differences do not occur: {sorted(set(self.allowed) - self.used)}")
+        expect(not self.allowed.unused(), f"these allowed differences do not occur: {self.allowed.unused()}")
         return f"{len(self.succeeded)} of {len(lines)} lines succeed with {self.release}, and the others fail alike"
 
 
 def main() -> int:
-    arguments = arguments_of(__doc__, "--release", "--only", "--verbose")
+    arguments = arguments_of(__doc__, "--only", "--verbose")
     with_modules(["boto3"], ["boto3"])
     alone()
-    release = arguments.release or releases()[-1]
+    release = releases()[-1]
     try:
         programs = [programs_of(release), arguments.bin]
     except Skipped as why:

@@ -241,6 +241,7 @@ OTHERS = {
     ("docs/operating/recovery.md", "weirctl shard force-recover"): "accepts the loss of records: tests/integration/repair.py",
     ("docs/operating/recovery.md", "weirctl shard skip"): "needs damage on all replicas: tests/system/test_ways_out.py",
     ("docs/operating/standby.md", ""): "needs two sites: tests/system/test_standby.py, test_switch.py and test_sites_acceptance.py",
+    ("docs/operating/upgrades.md", "break:"): "is output: tests/system/test_held_upgrade.py",
     ("docs/operating/restore.md", ""): "loses a cluster: tests/integration/archive_restore.py",
     ("docs/operating/operations.md", "2026-12-23T"): "what `weirctl events` prints: tests/integration/night.py",
     ("docs/reference/performance.md", "tests/bench/all"): "needs other systems, and minutes",
@@ -381,15 +382,24 @@ def whole(every, outputs):
     return f"{len(every)} blocks"
 
 
+def outputs_of(found):
+    return {block: after.text for block, after in itertools.pairwise(found) if after.language == "output"}
+
+
+def cases_of(found, table, elsewhere):
+    """By name, the arguments of Reader.type() for each block that is typed. The tables are such as TYPED and TYPED_ELSEWHERE."""
+    cases, outputs = {}, outputs_of(found)
+    for block in (block for block in found if block.language != "output"):
+        plain = Typed(block.file, "") if block in outputs and not any(is_about(key, block) for key in elsewhere) else None
+        if typed := next((typed for typed in table if is_about(typed, block)), plain):
+            cases[f"{block.file}:{block.line}: {block.text.splitlines()[0][:40]}"] = (typed, block, outputs.get(block))
+    return cases
+
+
 def main():
     found = [block for document in DOCUMENTS for block in blocks(document)]
-    outputs = {block: after.text for block, after in itertools.pairwise(found) if after.language == "output"}
-    every = [block for block in found if block.language != "output"]
-    cases = {}
-    for block in every:
-        plain = Typed(block.file, "") if block in outputs and not any(is_about(key, block) for key in TYPED_ELSEWHERE) else None
-        if typed := next((typed for typed in TYPED if is_about(typed, block)), plain):
-            cases[f"{block.file}:{block.line}: {block.text.splitlines()[0][:40]}"] = (typed, block, outputs.get(block))
+    every, outputs = [block for block in found if block.language != "output"], outputs_of(found)
+    cases = cases_of(found, TYPED, TYPED_ELSEWHERE)
     known = "every block of the documents is known"
     options = arguments_of(__doc__, "--only", main=[known, *(name for name, (typed, *_) in cases.items() if typed.file in MAIN)])
     with_modules(["boto3", "awscli"], ["boto3", "awscli"])
