@@ -1,15 +1,20 @@
-"""An upgrade from the last release that is held at that release's formats, taken back, and then finished."""
+"""An upgrade from the last release: what keeps it unfinished, the way back, and its end."""
 import json
 import os
+import re
 from unittest import mock
 
 import pytest
 
 from compat.kinds import Archived, Deliveries, KafkaTopics, SqlState
 from harness import Administrator, Cluster, wait_for
+from harness.base import expect_throughout
+from harness.clients import policy
+from harness.queue_load import metric
+from harness.two_sites import two_sites
 from old_programs import programs_of, releases
 
-ARCHIVE_ALL = "archive", "set", "--all", "--allow-clear"  # a feature that release 1.2 does not have
+UNFINISHED_S = 15  # longer than an upgrade waits before it finishes by itself
 
 
 class Upgrade:
@@ -24,8 +29,16 @@ class Upgrade:
     def ctl(self, *words, check=True):
         return self.cluster.run(os.path.join(self.new, "weirctl"), *words, check=check)
 
+    def check(self):
+        return json.loads(self.ctl("upgrade", "check", "--json", check=False).stdout)
+
     def way_back(self):
-        return json.loads(self.ctl("upgrade", "check", "--json", check=False).stdout)["way_back"]
+        return self.check()["way_back"]
+
+    def asks(self):
+        """What health says of the unfinished upgrade, or None."""
+        findings = json.loads(self.ctl("health", "--json", check=False).stdout)["findings"]
+        return next((json.dumps(finding) for finding in findings if finding["code"] == "upgrade_unfinished"), None)
 
     def replace(self, name, programs, holds=False):
         with mock.patch.dict(os.environ, WEIR_HOLD_UPGRADE=str(holds).lower()):
@@ -78,7 +91,7 @@ def test_a_held_cluster_goes_back_and_is_then_finished(bin_dir):
         upgrade, workloads = Upgrade(cluster, bin_dir), Workloads(cluster)
         controllers, brokers = cluster.names()[:cluster.controllers], cluster.names()[cluster.controllers:]
         workers = [name for kind in ("delivery", "analyst", "archivist") for name in cluster.workers(kind)]
-        assert upgrade.way_back() == {"possible": True, "ended_by": "last_controller"}
+        assert upgrade.way_back() == {"possible": True, "formats_of": "1.3", "ended_by": "last_process"}
 
         for name in brokers + controllers + workers:
             upgrade.replace(name, bin_dir, holds=name == "controller-2")
@@ -86,10 +99,7 @@ def test_a_held_cluster_goes_back_and_is_then_finished(bin_dir):
             upgrade.replace(name, bin_dir, holds=name == "controller-2")
         wait_for("the hold is shown", 30, lambda: upgrade.way_back().get("ended_by") == "finish")
         assert "until 'weirctl upgrade finish', because controller-2 has hold-upgrade" in upgrade.ctl("upgrade", "check", check=False).stdout
-        refused = upgrade.ctl(*ARCHIVE_ALL, check=False)
-        assert refused.returncode != 0 and "this waits for 'weirctl upgrade finish': controller-2 has hold-upgrade" in refused.stderr
-        refused = upgrade.ctl("shard", "split", workloads.topic.name, "0", check=False)
-        assert refused.returncode != 0 and "only after the upgrade is finished" in refused.stderr
+        assert "weirctl upgrade finish" in upgrade.asks()
         workloads.go_on()
         workloads.fetch_state(old)
 
@@ -107,22 +117,58 @@ def test_a_held_cluster_goes_back_and_is_then_finished(bin_dir):
         upgrade.replace("broker-1", bin_dir)
         assert "the upgrade is finished" in upgrade.ctl("upgrade", "finish").stdout
         assert not json.loads(upgrade.ctl("upgrade", "finish", "--json").stdout)["way_back"]["possible"]
-        upgrade.ctl(*ARCHIVE_ALL)
-        wait_for("the stream orders is archived", 60,
-                 lambda: "orders" in [row["name"] for row in json.loads(upgrade.ctl("archive", "status", "--json").stdout)["streams"]])
+        assert not upgrade.asks()
         workloads.go_on()
         upgrade.expect_everything()
 
 
-def test_without_a_hold_the_last_controller_ends_the_way_back(bin_dir):
-    with Cluster(programs_of(releases()[-1]), deliveries=0, analysts=0, archivists=0) as cluster:
+def test_the_last_worker_ends_the_way_back(bin_dir):
+    with Cluster(programs_of(releases()[-1]), deliveries=1, analysts=0, archivists=0) as cluster:
         upgrade = Upgrade(cluster, bin_dir)
-        for name in "controller-1", "controller-2":
+        for name in cluster.names()[cluster.controllers:] + ["controller-1", "controller-2"]:
             upgrade.replace(name, bin_dir)
-        assert upgrade.way_back()["ended_by"] == "last_controller"
         assert upgrade.ctl("upgrade", "finish", check=False).returncode != 0
         upgrade.replace("controller-3", bin_dir)
-        wait_for("the way back is closed", 30, lambda: not upgrade.way_back()["possible"])
+        wait_for("health names the worker", 30, lambda: "runs release 1.3.0" in (upgrade.asks() or ""))
+        assert "not upgraded: worker " in upgrade.ctl("upgrade", "check", check=False).stdout
+        expect_throughout(UNFINISHED_S, lambda: upgrade.way_back()["possible"], "the upgrade has finished by itself")
+        upgrade.replace("delivery-1", bin_dir)
+        wait_for("the way back is closed", 60, lambda: not upgrade.way_back()["possible"])
+        assert not upgrade.asks()
+        upgrade.expect_everything()
+
+
+def test_an_older_standby_keeps_the_way_back_open(bin_dir):
+    with two_sites(programs_of(releases()[-1])) as sites:
+        upgrade = Upgrade(sites.a, bin_dir)
+        for name in reversed(sites.processes(sites.a)):
+            upgrade.replace(name, bin_dir)
+        wait_for("health names the standby", 60, lambda: re.search("the standby .* runs release 1.3.0", upgrade.asks() or ""))
+        expect_throughout(UNFINISHED_S, lambda: upgrade.way_back()["possible"], "the upgrade has finished by itself")
+        for name in reversed(sites.processes(sites.b)):
+            sites.b.local("restart", name, "--bin", bin_dir)
+        wait_for("the way back is closed", 90, lambda: not upgrade.way_back()["possible"])
+
+
+def test_a_break_waits_for_the_operator(bin_dir):
+    with Cluster(programs_of(releases()[-1]), controllers=1, deliveries=0, analysts=0, archivists=0) as cluster:
+        upgrade = Upgrade(cluster, bin_dir)
+        cluster.create("payments", 1)
+        Administrator(cluster).kinesis.start_stream_encryption(StreamName="payments", EncryptionType="KMS", KeyId="alias/aws/kinesis")
+        assert "breaks" not in upgrade.check()
+        for name in reversed(cluster.names()):
+            upgrade.replace(name, bin_dir)
+        wait_for("health asks", 30, lambda: "breaks affect 1 resource" in (upgrade.asks() or ""))
+        assert [(row["code"], row["name"]) for row in upgrade.check()["breaks"]] == [("compressed_encryption", "payments")]
+        assert "break: stream payments: " in upgrade.ctl("upgrade", "check", check=False).stdout
+        viewer = Administrator(cluster).user(policy("weir:DescribeCluster"))
+        assert "payments" not in viewer.run("weirctl", "upgrade", "check", check=False).stdout
+        expect_throughout(UNFINISHED_S, lambda: upgrade.way_back()["possible"], "the upgrade has finished by itself")
+        upgrade.ctl("upgrade", "finish")
+        assert not upgrade.asks() and upgrade.check()["breaks"] == []
+        before = sum(metric(cluster, "weir_put_saved_bytes_total"))
+        Administrator(cluster).kinesis.put_record(StreamName="payments", PartitionKey="k", Data=b"compressible " * 1000)
+        assert sum(metric(cluster, "weir_put_saved_bytes_total")) > before
 
 
 @pytest.mark.cluster(controllers=1, controller_settings=["hold-upgrade=true"])

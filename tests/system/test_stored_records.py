@@ -89,7 +89,7 @@ class Stream:
 def test_every_reader_gets_the_records_that_were_put(admin, encrypted):
     stream, text, rest = Stream(admin, encrypted), clicks(1500), noise(100) + [b"small"]
     received = sum(metric(admin.cluster, "weir_put_received_bytes_total"))
-    assert stream.put(text) < 0.25
+    assert stream.put(text) > 1 if encrypted else stream.put(text) < 0.25
     assert sum(metric(admin.cluster, "weir_put_received_bytes_total")) - received > sum(map(len, text))
     assert 1 < stream.put(rest[:-1]) < 1.05
     stream.put(rest[-1:])
@@ -157,16 +157,16 @@ def test_a_closed_shard_ends_at_the_follower(admin):
     assert len(page["ChildShards"]) == 2 and "NextShardIterator" not in page
 
 
-def test_the_settings_turn_both_off(own_admin):
+def test_the_settings_choose_compression_and_turn_local_reads_off(own_admin):
     plain, secret = Stream(own_admin), Stream(own_admin, encrypted=True)
-    for scope, compresses in (("unencrypted", True), ("none", False)):
+    for scope, compresses in (("all", True), ("unencrypted", True), ("none", False)):
         for broker in {plain.follower, secret.follower}:
             own_admin.cluster.configure(f"broker-{broker + 1}", f"kinesis-compression = {scope}\nkinesis-local-reads = false")
         for stream in (plain, secret):
             own_admin.cluster.wait_in_sync(stream.name)
         assert (plain.put(clicks(500)) < 0.25) == compresses
-        assert secret.put(clicks(500)) > 1
-    assert plain.get() == clicks(500) * 2 and plain.referred() == 0
+        assert (secret.put(clicks(500)) > 1) == (scope != "all")
+    assert plain.get() == clicks(500) * 3 and plain.referred() == 0
 
 
 def test_a_follower_with_damaged_records_does_not_serve_them(own_admin):
