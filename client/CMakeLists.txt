@@ -15,7 +15,7 @@ weir_library(weir_client
             consumer/open.c consumer/shell.c consumer/sync.c consumer/lease.c consumer/pool.c consumer/pause.c consumer/trouble.c
             consumer/dead_letters.c consumer/delivery.c consumer/position.c consumer/tip.c
             admin/streams.c admin/ask.c admin/kafka_groups.c admin/trim.c admin/apps.c admin/reshard.c admin/describe.c admin/lists.c admin/keys.c admin/key_session.c admin/moves.c admin/balance.c admin/controllers.c admin/limits.c admin/keyring.c admin/rights.c admin/control.c admin/process.c admin/definitions.c admin/events.c admin/queues.c admin/topics.c
-            admin/archive.c admin/brokers.c admin/history.c admin/identity.c admin/leader.c admin/progress.c admin/settings.c admin/sns.c admin/space.c admin/message_history.c admin/traffic.c admin/version.c
+            admin/archive.c admin/brokers.c admin/history.c admin/identity.c admin/leader.c admin/progress.c admin/settings.c admin/sns.c admin/space.c admin/message_history.c admin/traffic.c
             queue/call.c queue/held.c queue/inspect.c queue/receive.c queue/results.c queue/send.c queue/sender.c
             queue/settle.c queue/worker.c queue/worker_core.c
     LINK weir_headers client_producer_core client_reader_core client_consumer_core client_cluster)

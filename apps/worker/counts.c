@@ -224,30 +224,6 @@ static bool is_given_up(const struct count_outbox *box)
     return box->close_at_ms != 0 && (box->is_refused || clock_steady_ms() >= box->close_at_ms);
 }
 
-/* A controller of release 1.2 refuses a call that has notifications. False: it has none. */
-static bool drop_notifications(Weir__FlowCount *call)
-{
-    bool had_any = false;
-    for (size_t i = 0; i < call->n_increments; i++) {
-        had_any |= call->increments[i]->notifications != 0;
-        call->increments[i]->notifications = 0;
-    }
-    return had_any;
-}
-
-/* A controller of release 1.1 refuses a call with fields that it does not know. False: it has none. */
-static bool drop_newer_fields(Weir__FlowCount *call)
-{
-    bool had_any = false;
-    for (size_t i = 0; i < call->n_increments; i++) {
-        Weir__FlowIncrement *increment = call->increments[i];
-        had_any |= increment->delivered_bytes != 0 || increment->flaws != NULL;
-        increment->delivered_bytes = increment->converted_bytes = 0;
-        increment->flaws = NULL;
-    }
-    return had_any;
-}
-
 /* Repeats the call unchanged until it is stored, and empties it. The lock is free meanwhile. */
 static void send_counts(struct worker_runtime *runtime, Weir__FlowCount *call)
 {
@@ -258,11 +234,6 @@ static void send_counts(struct worker_runtime *runtime, Weir__FlowCount *call)
         (void)pthread_mutex_unlock(&box->lock);
         status =
             admin_ask(runtime->process.client, &question, ADMIN_WAIT(COUNTS_CALL_MS, NULL, NULL));
-        while (status == WEIR_UNSUPPORTED &&
-               (drop_notifications(call) || drop_newer_fields(call))) {
-            status = admin_ask(runtime->process.client, &question,
-                               ADMIN_WAIT(COUNTS_CALL_MS, NULL, NULL));
-        }
         if (status != WEIR_OK) {
             clock_sleep_ms(COUNTS_PAUSE_MS);
         }

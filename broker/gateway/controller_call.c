@@ -85,15 +85,13 @@ static void on_attempt_reply(struct session_request *attempt, const struct sessi
     }
 }
 
-/* Tells for whom we ask, but only controllers that know the field: older ones could not store the
- * rest of such a message. */
-static void name_caller(const struct controller_call *call, const struct session *session)
+/* Tells for whom we ask. */
+static void name_caller(const struct controller_call *call)
 {
-    enum { SINCE = 3 }; /* of commands (base/formats.h) */
     const ProtobufCFieldDescriptor *field =
         protobuf_c_message_descriptor_get_field_by_name(call->message->descriptor, "by");
     if (field != NULL && call->r != NULL) {
-        const char *by = session_commands(session) < SINCE ? "" : call->r->caller.principal;
+        const char *by =  call->r->caller.principal;
         memcpy((char *)(uintptr_t)call->message + field->offset, &by, sizeof(by));
     }
 }
@@ -104,7 +102,7 @@ static void send_attempt(struct controller_call *call)
     struct session *session = options->controller_session(options->context);
     enum status status = STATUS_UNAVAILABLE;
     if (session != NULL) {
-        name_caller(call, session);
+        name_caller(call);
         status =
             session_call(session, call->method, (struct session_payload){.body = call->message},
                          ATTEMPT_MS, &call->attempt, on_attempt_reply);

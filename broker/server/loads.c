@@ -9,7 +9,6 @@
 #include "broker/stream/shard/archive.h"
 #include "broker/stream/shard/due.h"
 #include "proto/schema/balance.pb-c.h"
-#include "proto/schema/command_version.h"
 #include "proto/schema/control.pb-c.h"
 
 struct part {
@@ -50,10 +49,8 @@ void loads_send(struct api *api, struct session *session, uint64_t boot)
     if (session == NULL || part == NULL) {
         return;
     }
-    /* To a controller of release 1.0, a shard without reports has an unknown load. */
-    bool may_rest = session_commands(session) >= COMMAND_VERSION_6;
     do {
-        uint32_t count = api_loads(api, may_rest, &cursor, part->load, LOADS_IN_MESSAGE);
+        uint32_t count = api_loads(api, &cursor, part->load, LOADS_IN_MESSAGE);
         if (count > 0) {
             send_part(api, part, count, session, boot);
         }

@@ -3,7 +3,6 @@
 #include "base/random.h"
 #include "broker/server/server_internal.h"
 #include "lib/usage/owner.h"
-#include "proto/schema/command_version.h"
 
 enum {
     USAGE_CALL_MS = 3000,
@@ -99,7 +98,7 @@ static bool send_usage(struct server_loop *l, bool only_rows)
 {
     struct session *session = uplink_controller(l);
     Weir__UsageReport report;
-    if (session == NULL || session_commands(session) < COMMAND_VERSION_7 ||
+    if (session == NULL || 
         !meter_next(l->meter, &report)) {
         return false;
     }

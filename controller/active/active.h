@@ -34,8 +34,6 @@ bool rejoins_miss(const struct controller *c, uint32_t broker);
 /* For how long a broker that has started must not register yet; 0: it may. */
 uint64_t rejoins_left_ms(const struct controller *c, uint32_t broker);
 
-/* Whether a new feature need not wait for its upgrade: it is removed, or long dead and not needed. */
-bool brokers_is_gone(const struct controller *c, const struct db_broker *broker);
 
 /* Spells a zone as the brokers' rows do, whatever its quotes and letters' case. */
 void brokers_spell_zone(struct controller *c, char *zone);
@@ -69,8 +67,6 @@ void balance_metrics(const struct controller *c, struct metrics *m);
 void archive_metrics(const struct controller *c, struct metrics *m);
 /* The site's role, and the standbys: at a standby itself, and at a primary the others. No series unless we are active. */
 void standby_metrics(const struct controller *c, struct metrics *m);
-/* The name of a running archivist that cannot read the batches of Kafka topics, or NULL. */
-const char *archive_worker_without_ordinals(const struct controller *c);
 /* Of streams and applications. */
 void sizes_metrics(const struct controller *c, struct metrics *m);
 /* A shard's records from `offset` on, and the age of the first; 0 until its leader has reported. */
@@ -108,9 +104,6 @@ void ring_look(struct controller *c);
  * DB_RING_ID_BYTES and SECRET_SEALED_MAX bytes. KEY_NOT_FOUND, KEY_DENIED, INVALID: the days. */
 NODISCARD enum status ring_prepare(struct controller *c, Weir__CmdRing *ring, uint32_t days,
                                    char *id, uint8_t *sealed);
-/* Brokers of earlier releases ignore the policies and grants of keys. */
-bool ring_broker_enforces_policies(struct session *session);
-bool ring_has_policies(struct controller *c);
 /* Makes the data key of a change that begins encryption, where its key may be used; whether it may,
  * the command judges. */
 NODISCARD enum status ring_data_key(struct controller *c, uint32_t stream,
@@ -151,10 +144,7 @@ char *ledgers_problem(struct controller *c, uint64_t ledger, struct arena *arena
 
 /* ---- users, groups, roles and policies ---- */
 
-enum { RIGHTS_COMMAND = 3 }; /* the version of commands that has them */
-
-/* Why the first rights cannot be made yet. False: they are on their way. */
-bool rights_are_held_back(struct controller *c, char out[GATE_TEXT_BYTES]);
+#define RIGHTS_NOT_YET_TEXT "the initial users are being created: try again"
 
 /* Whoever has changed rights or keys waits until every broker that is here has them, a second at
  * most: `late` is one that had not, or 0. Embedded in what waits. */

@@ -5,7 +5,6 @@
 #include "base/random.h"
 #include "controller/active/standby.h"
 #include "lib/identity/identity.h"
-#include "proto/schema/command_version.h"
 
 enum {
     RECORD_EVERY_MS = 250,
@@ -21,12 +20,10 @@ struct admission {
 
 static void propose(struct controller *c, uint64_t disk_ahead)
 {
-    if (command_version_is_known(c, COMMAND_VERSION_6)) {
-        Weir__CmdOrigin origin = WEIR__CMD_ORIGIN__INIT;
+    Weir__CmdOrigin origin = WEIR__CMD_ORIGIN__INIT;
         origin.founding = random_u64() | 1;
         origin.disk_ahead = disk_ahead;
         command_of_ours(c, &COMMAND(ORIGIN, origin, &origin), 1);
-    }
 }
 
 static uint64_t tick(struct controller *c)

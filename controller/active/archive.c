@@ -17,7 +17,6 @@
 #include "lib/archive/cut.h"
 #include "lib/archive/wire.h"
 #include "proto/schema/archive_rules.h"
-#include "proto/schema/command_version.h"
 
 enum {
     GONE_MS = 3000,
@@ -47,11 +46,6 @@ struct archive {
 static struct archive *own(const struct controller *c)
 {
     return duty_state(c, DUTY_ARCHIVE);
-}
-
-static bool has_recoveries(const struct controller *c)
-{
-    return watch_settings(c->watch)->command_version >= COMMAND_VERSION_5;
 }
 
 const struct archive_worker *archive_workers(const struct controller *c, size_t *out_count)
@@ -204,8 +198,7 @@ static uint64_t living_line(const struct controller *c)
     return seen.is_old &&
                    (seen.writes > 1 ||
                     archive_may_be_drill(archive_settings(c), controller_clock_ms(c))) &&
-                   archive_settings(c) != NULL && archive_settings(c)->owns_old_lines &&
-                   has_recoveries(c)
+                   archive_settings(c) != NULL && archive_settings(c)->owns_old_lines 
                ? seen.line
                : 0;
 }
@@ -221,7 +214,6 @@ static bool take_sync(struct controller *c, const Weir__ArchiveSync *in)
     worker->gone_ms = controller_now(c) + (in->is_leaving ? 0 : GONE_MS);
     worker->failing_ms = in->failing_ms;
     worker->is_withheld = in->is_withheld;
-    worker->knows_ordinals = in->knows_ordinals;
     (void)snprintf(worker->error, sizeof(worker->error), "%s", in->error);
     (void)snprintf(worker->delete_error, sizeof(worker->delete_error), "%s", in->delete_error);
     worker->flush_ms = in->flush_ms;
@@ -253,17 +245,6 @@ static bool take_sync(struct controller *c, const Weir__ArchiveSync *in)
     return true;
 }
 
-const char *archive_worker_without_ordinals(const struct controller *c)
-{
-    const struct archive *a = own(c);
-    for (size_t i = 0; i < a->count; i++) {
-        if (archive_worker_is_here(c, &a->workers[i]) && !a->workers[i].knows_ordinals) {
-            return a->workers[i].name;
-        }
-    }
-    return NULL;
-}
-
 /* ---- ARCHIVE_SYNC ---- */
 
 static void describe_stream(const struct controller *c, const struct db_stream *stream,
@@ -275,7 +256,7 @@ static void describe_stream(const struct controller *c, const struct db_stream *
     out->name = (char *)(uintptr_t)stream->name;
     out->local_s = archive_local_s(c, stream);
     out->retention_hours = archive_hours(c, stream, now_ms);
-    out->next_key = has_recoveries(c) ? a->data_key_version + 1 : 0;
+    out->next_key = a->data_key_version + 1;
     if (a->encrypted && a->n_data_keys > 0) {
         out->encrypted_ms = a->data_keys[a->n_data_keys - 1]->created_ms;
     }
@@ -346,7 +327,7 @@ static void add_generation(struct controller *c, Weir__ArchiveSyncReply *reply)
     if (archive != NULL) {
         reply->generation = (uint32_t)max_u64(own(c)->generation, archive->generation);
         reply->wants_generation = archive->is_from_archive &&
-                                  archive->generation_line != archive->line && has_recoveries(c) &&
+                                  archive->generation_line != archive->line  &&
                                   db_archive_count(c->db, ARCHIVE_RESTORING) > 0;
     }
 }
@@ -410,24 +391,11 @@ static void reply_sync(struct controller *c, struct session_call *call, const We
     }
 }
 
-static bool archive_needs_cuts(const Weir__ArchiveSettings *archive)
-{
-    return archive != NULL && (archive->covers_all || archive->n_cuts > 0);
-}
-
 void handle_archive_sync(struct controller *c, struct session_call *call, Weir__ArchiveSync *in)
 {
     if (in->worker[0] == '\0' || strlen(in->worker) >= ARCHIVE_WORKER_BYTES) {
         session_reply_error(call, STATUS_INVALID, NULL, "a worker's name has 1 to %d characters",
                             ARCHIVE_WORKER_BYTES - 1);
-    } else if (!in->knows_ordinals && watch_settings(c->watch)->has_kafka) {
-        session_reply_error(
-            call, STATUS_UNSUPPORTED, NULL,
-            "this cluster has had Kafka topics, whose records an archivist of 1.1 or older would take for damage: upgrade it");
-    } else if (!in->knows_cuts && archive_needs_cuts(archive_settings(c))) {
-        session_reply_error(
-            call, STATUS_UNSUPPORTED, NULL,
-            "this cluster uses archive set --all, whose cuts an archivist of 1.2 or older would ignore: upgrade it");
     } else if (!take_sync(c, in)) {
         session_reply_error(call, STATUS_LIMIT, NULL, "an archive has at most %d workers",
                             WORKERS_MAX);
@@ -479,7 +447,7 @@ void handle_archive_change(struct controller *c, struct session_call *call, Weir
         return;
     }
     if (change.kind == ARCHIVE_MARK) { /* by the clock that workers compare it with */
-        in->time_ms = has_recoveries(c) ? controller_clock_ms(c) : 0;
+        in->time_ms = controller_clock_ms(c);
     }
     Weir__CmdArchive archive = WEIR__CMD_ARCHIVE__INIT;
     archive.change = in;

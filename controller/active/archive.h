@@ -33,7 +33,7 @@ struct archive_worker {
     char name[ARCHIVE_WORKER_BYTES];
     char error[ERROR_TEXT_BYTES], delete_error[ERROR_TEXT_BYTES];
     uint64_t failing_ms;
-    bool is_withheld, knows_ordinals;
+    bool is_withheld;
     uint64_t gone_ms, reported_ms;  /* controller_now(): when it counts as gone; its last reports */
     struct archive_report *reports; /* by stream */
     size_t report_count;
@@ -71,15 +71,6 @@ static inline uint32_t archive_local_s(const struct controller *c, const struct 
     return stream->state == DB_STREAM_DELETING
                ? 0
                : watch_attributes(c->watch, stream->id)->archive_local_s;
-}
-
-/* gaps_listed_from(). A broker of 1.0 does not tell which records are only in the archive. */
-static inline uint64_t archive_listed_from(const struct controller *c, const Weir__ShardSize *size)
-{
-    const Weir__StreamAttributes *a = watch_attributes(c->watch, (uint32_t)(size->shard >> 32));
-    bool is_unknown = !size->knows_local_start && a != NULL && a->archive_local_s != 0;
-    return gaps_listed_from(size->gaps, size->n_gaps, size->knows_local_start,
-                            is_unknown ? size->end : size->local_start);
 }
 
 /* For how many hours the stream's records must not be deleted. A ledger's do not expire (A51). */

@@ -2,7 +2,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/formats.h"
 #include "base/minmax.h"
 #include "base/trace.h"
 #include "controller/active/admission.h"
@@ -10,8 +9,6 @@
 #include "controller/active/site.h"
 #include "controller/active/stamps.h"
 #include "controller/core/zone.h"
-#include "lib/iam/rights/survey.h"
-#include "proto/schema/command_version.h"
 
 enum {
     DOWN_AGAIN_MS = 2000,    /* a death that is not in the rows by then is proposed again */
@@ -132,9 +129,6 @@ static bool has_to_wait(struct controller *c, struct session_call *call,
 static void propose_registration(struct controller *c, struct session_call *call,
                                  Weir__RegisterBroker *in)
 {
-    ((struct client *)session_data(call->session))->knows_archive = in->knows_archive;
-    ((struct client *)session_data(call->session))->knows_queues = in->knows_queues;
-    ((struct client *)session_data(call->session))->knows_rights = in->knows_rights;
     Weir__CmdRegisterBroker registration;
     weir__cmd_register_broker__init(&registration);
     registration.broker = in->broker;
@@ -146,10 +140,8 @@ static void propose_registration(struct controller *c, struct session_call *call
     registration.process = in->process;
     registration.disks = in->disks;
     registration.n_disks = in->n_disks;
-    if (command_version_is_known(c, COMMAND_VERSION_7)) { /* else the broker asks again */
-        registration.kafka_listeners = in->kafka_listeners;
-    }
-    registration.is_first = watch_settings(c->watch)->command_version >= COMMAND_VERSION_8 &&
+    registration.kafka_listeners = in->kafka_listeners;
+    registration.is_first = 
                             archive_settings(c) != NULL && !site_has_brokers(c);
     if (!admission_rejects(c, call, in, &registration) &&
         !stamps_reject_displaced(c, call, in, &registration) &&
@@ -159,82 +151,14 @@ static void propose_registration(struct controller *c, struct session_call *call
     }
 }
 
-/* A broker of release 1.2 would give the offsets of a child shard as if it began its partition. */
-static const char *split_topic_name(const struct controller *c)
-{
-    size_t count = 0;
-    const struct db_stream *const *streams = watch_streams(c->watch, &count);
-    for (size_t i = 0; i < count; i++) {
-        const Weir__KafkaTopic *topic = watch_attributes(c->watch, streams[i]->id)->kafka;
-        uint32_t target;
-        if (topic != NULL &&
-            (topic->n_closed > 0 || db_reshard_get(c->db, streams[i]->id, &target))) {
-            return streams[i]->name;
-        }
-    }
-    return NULL;
-}
-
 void handle_register_broker(struct controller *c, struct session_call *call,
                             Weir__RegisterBroker *in)
 {
-    ((struct client *)session_data(call->session))->knows_groups = in->knows_groups;
     if (in->broker != call->caller.id || in->boot != call->caller.boot) {
         session_reply_error(call, STATUS_WRONG_IDENTITY, NULL,
                             "%s with boot %llu registers as broker-%u with boot %llu",
                             call->caller.name, (unsigned long long)call->caller.boot, in->broker,
                             (unsigned long long)in->boot);
-    } else if (!in->knows_rights && watch_settings(c->watch)->rights_version != 0) {
-        session_reply_error(
-            call, STATUS_UNSUPPORTED, NULL,
-            "this cluster uses IAM policies, which the older version of broker-%u cannot "
-            "enforce: upgrade it",
-            in->broker);
-    } else if (!in->knows_queues && watch_settings(c->watch)->has_queues) {
-        session_reply_error(call, STATUS_UNSUPPORTED, NULL,
-                            "this cluster has queues, which a newer version made: broker-%u is "
-                            "older, and could not serve them",
-                            in->broker);
-    } else if (!in->knows_archive && watch_settings(c->watch)->archive != NULL) {
-        session_reply_error(call, STATUS_UNSUPPORTED, NULL,
-                            "this cluster has an archive, which the older version of broker-%u "
-                            "does not know: upgrade it",
-                            in->broker);
-    } else if (!ring_broker_enforces_policies(call->session) && ring_has_policies(c)) {
-        session_reply_error(call, STATUS_UNSUPPORTED, NULL,
-                            "this cluster has key policies or grants, which the older version of "
-                            "broker-%u would ignore",
-                            in->broker);
-    } else if (session_commands(call->session) < COMMAND_VERSION_6 &&
-               rights_have_least_privilege(rights_now(c))) {
-        session_reply_error(
-            call, STATUS_UNSUPPORTED, NULL,
-            "this cluster has least privilege on, which the older version of broker-%u cannot enforce",
-            in->broker);
-    } else if (session_commands(call->session) < COMMAND_VERSION_7 &&
-               rights_count(rights_now(c), WEIR__RIGHTS_ROW__KIND__PROVIDER) > 0) {
-        session_reply_error(
-            call, STATUS_UNSUPPORTED, NULL,
-            "this cluster has identity providers, whose subjects the older version of broker-%u would ignore in policies",
-            in->broker);
-    } else if (session_commands(call->session) < COMMAND_VERSION_7 &&
-               watch_settings(c->watch)->has_kafka) {
-        session_reply_error(
-            call, STATUS_UNSUPPORTED, NULL,
-            "this cluster has had Kafka topics, whose records the older version of broker-%u cannot read: upgrade it",
-            in->broker);
-    } else if (session_commands(call->session) < COMMAND_VERSION_8 && split_topic_name(c) != NULL) {
-        session_reply_error(
-            call, STATUS_UNSUPPORTED, NULL,
-            "the Kafka topic %s has got more partitions, whose offsets the older version of broker-%u would get wrong: upgrade it",
-            split_topic_name(c), in->broker);
-    } else if (session_commands(call->session) < COMMAND_VERSION_8 &&
-               watch_settings(c->watch)->has_kafka &&
-               watch_settings(c->watch)->brokers_version >= COMMAND_VERSION_8) {
-        session_reply_error(
-            call, STATUS_UNSUPPORTED, NULL,
-            "this cluster's Kafka topics may have deleted records, which the older version of broker-%u would still serve: upgrade it",
-            in->broker);
     } else if (!has_to_wait(c, call, in)) {
         propose_registration(c, call, in);
     }
@@ -356,7 +280,7 @@ void brokers_consent(struct controller *c)
  * connected, and it falls as soon as one older broker is. */
 static void record_brokers_version(struct controller *c)
 {
-    if (!db_meta(c->db)->has_cluster || !command_version_is_known(c, COMMAND_VERSION_8)) {
+    if (!db_meta(c->db)->has_cluster ) {
         return;
     }
     uint32_t recorded = watch_settings(c->watch)->brokers_version, lowest = UINT32_MAX;
@@ -365,9 +289,7 @@ static void record_brokers_version(struct controller *c)
     for (size_t i = 0; i < count; i++) {
         const struct client *client = brokers_client(c, rows[i].id);
         if (rows[i].mode != DB_BROKER_REMOVED) {
-            uint64_t version = client == NULL
-                                   ? recorded
-                                   : max_u64(session_commands(client->session), OLDEST_COMMAND);
+            uint32_t version = client == NULL ? recorded : session_commands(client->session);
             lowest = (uint32_t)min_u64(lowest, version);
         }
     }

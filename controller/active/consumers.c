@@ -7,7 +7,6 @@
 #include "base/stream_name.h"
 #include "controller/active/leases.h"
 #include "lib/delivery/spec/spec.h"
-#include "proto/schema/command_version.h"
 #include "proto/schema/site_rules.h"
 
 enum { HELD_MAX = 100000 };
@@ -445,10 +444,9 @@ void handle_lease_checkpoint(struct controller *c, struct session_call *call,
         session_reply_error(call, STATUS_INVALID, NULL, "a call has 1 to %d checkpoints",
                             COMMAND_CHECKPOINT_ITEMS_MAX);
     } else {
-        /* A slice's memo holds only together with its cursors. A worker of 1.1 repeats the one that it
-         * got with the lease, also after it has deleted such a cursor. */
+        /* A slice's memo holds only together with its cursors. So it is stored with them. */
         bool keeps_memos =
-            command_version_is_known(c, COMMAND_VERSION_6) && !stream_is_of_topics(in->application);
+             !stream_is_of_topics(in->application);
         for (size_t i = 0; !keeps_memos && i < in->n_items; i++) {
             in->items[i]->memo.len = 0;
         }

@@ -19,7 +19,6 @@
 #include "lib/delivery/spec/rest.h"
 #include "lib/delivery/spec/spec.h"
 #include "lib/delivery/spec/target.h"
-#include "proto/schema/command_version.h"
 
 enum {
     REPORT_MS = 15000,
@@ -407,35 +406,9 @@ static enum status restore_queries(const struct controller *c, Weir__Definition 
     return arena.failed ? STATUS_NO_MEMORY : status;
 }
 
-/* The command version from which on controllers and workers can read the body; 0: all can. */
-static uint32_t version_of_body(const Weir__Definition *row)
-{
-    struct bytes body = bytes_of(row->body.data, row->body.len);
-    AUTO(arena_release) struct arena arena = {0};
-    struct error ignored;
-    if (strcmp(row->kind, TARGET_KIND) == 0) {
-        struct target *target = arena_take(&arena, sizeof(*target));
-        return target != NULL && target_parse(body, target, &ignored) == STATUS_OK
-                   ? target_traits(target)->command_version
-                   : 0;
-    }
-    struct spec *spec =
-        strcmp(row->kind, SPEC_KIND) == 0 ? arena_take(&arena, sizeof(*spec)) : NULL;
-    return spec != NULL && spec_parse(body, spec, &ignored) == STATUS_OK &&
-                   (spec->into[0] != '\0' || spec->registry[0] != '\0' || spec_uses_details(spec))
-               ? COMMAND_VERSION_8
-               : 0;
-}
-
 static void change(struct controller *c, struct session_call *call, Weir__DefinitionControl *in)
 {
     Weir__Definition *row = in->definition;
-    char why[GATE_TEXT_BYTES];
-    uint32_t version = row->body.len > 0 ? version_of_body(row) : 0;
-    if (version != 0 && command_is_held_back(c, version, why)) {
-        session_reply_error(call, STATUS_UNSUPPORTED, NULL, "%s", why);
-        return;
-    }
     enum status restored = hidden_applies_to(row->kind) ? restore_queries(c, row) : STATUS_OK;
     if (restored != STATUS_OK) {
         session_reply_error(call, restored, NULL, "%s",

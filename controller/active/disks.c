@@ -9,10 +9,8 @@
 #include "base/minmax.h"
 #include "controller/active/duty.h"
 #include "controller/state/row.h"
-#include "proto/schema/command_version.h"
 
 enum {
-    COMMAND_WITH_GROUPS = 4,
     EVERY_MS = 500,
     LOW_PERCENT = 10,          /* of the space above the reserve */
     AMPLE_PERCENT = 12,        /* from which a disk is no longer low */
@@ -127,65 +125,12 @@ void disks_describe(const struct controller *c, const struct db_broker *row,
 
 /* ---- registration ---- */
 
-/* Also of a broker that waits to register, as all do when they are restarted together. */
-static bool knows_groups(const struct controller *c, uint32_t broker)
-{
-    LIST_FOR_EACH (node, &c->clients) {
-        const struct client *client = CONTAINER_OF(node, struct client, node);
-        if (client->knows_groups && session_peer(client->session)->id == broker) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* An older broker would send the appends of all groups to the first. */
-static bool reject_for_older(struct controller *c, struct session_call *call)
-{
-    char why[GATE_TEXT_BYTES];
-    if (command_is_held_back(c, COMMAND_WITH_GROUPS, why)) {
-        session_reply_error(call, STATUS_BUSY, "wait-1000",
-                            "several groups are not possible yet: %s", why);
-        return true;
-    }
-    size_t count = 0;
-    const struct db_broker *rows = watch_brokers(c->watch, &count);
-    for (size_t i = 0; !db_has_groups(c->db) && i < count; i++) {
-        if (knows_groups(c, rows[i].id)) {
-            continue;
-        }
-        if (brokers_client(c, rows[i].id) != NULL) {
-            session_reply_error(
-                call, STATUS_UNSUPPORTED, NULL,
-                "broker-%u runs an older version, which does not know several groups: upgrade all controllers and brokers first",
-                rows[i].id);
-            return true;
-        }
-        if (rows[i].alive) {
-            session_reply_error(
-                call, STATUS_BUSY, "wait-500",
-                "several groups are not possible yet: broker-%u has not connected, and may run an older version",
-                rows[i].id);
-            return true;
-        }
-    }
-    return false;
-}
-
 bool disks_reject(struct controller *c, struct session_call *call,
                   const Weir__CmdRegisterBroker *in)
 {
-    const struct client *client = session_data(call->session);
     if (!c->active) {
-        return false;
-    }
-    if (!client->knows_groups && db_has_groups(c->db)) {
-        session_reply_error(
-            call, STATUS_UNSUPPORTED, NULL,
-            "this cluster has brokers with several groups, which the older version of broker-%u cannot replicate to: upgrade it",
-            in->broker);
-        return true;
-    }
+return false;
+}
     struct db_result result = {0};
     uint64_t restored = command_restored_disks(c->db, in, &result);
     if (restored != 0) {
@@ -194,7 +139,7 @@ bool disks_reject(struct controller *c, struct session_call *call,
         session_reply_error(call, STATUS_STALE, hint, "%s", result.text);
         return true;
     }
-    return in->n_disks > 0 && reject_for_older(c, call);
+    return false;
 }
 
 /* ---- health ---- */
@@ -266,7 +211,7 @@ static void record_low_disks(struct controller *c)
     size_t count = 0;
     const struct db_broker *rows = watch_brokers(c->watch, &count);
     AUTO(free_pointer) uint64_t *entries = calloc(count * DISKS_MAX + 1, sizeof(*entries));
-    if (entries == NULL || settings == NULL || settings->command_version < COMMAND_VERSION_5) {
+    if (entries == NULL || settings == NULL ) {
         return;
     }
     Weir__CmdLowDisks low = WEIR__CMD_LOW_DISKS__INIT;

@@ -102,7 +102,7 @@ struct disk_space disks_space(const struct controller *c, struct db_replica disk
 /* A broker's disks with their health and room, and the replicas that its last heartbeat counted. */
 void disks_describe(const struct controller *c, const struct db_broker *row,
                     struct placement_disks *out);
-/* True: the registration was rejected, because of a restored disk or of an older version. */
+/* True: the registration was rejected, because of a restored disk. */
 bool disks_reject(struct controller *c, struct session_call *call,
                   const Weir__CmdRegisterBroker *in);
 

@@ -7,7 +7,6 @@
 #include "base/stream_name.h"
 #include "base/trace.h"
 #include "controller/active/escrow.h"
-#include "proto/schema/command_version.h"
 #include "proto/schema/in_arena.h"
 
 enum {
@@ -44,7 +43,6 @@ struct fetched {
     size_t current_count, current_capacity;
     size_t proposed; /* of `rows`, and then of `current` */
     bool is_complete;
-    uint32_t needed_version; /* of commands, before which its rows are not proposed */
 };
 
 struct escrow_return {
@@ -233,9 +231,6 @@ static bool add_new_stream(struct fetched *f, size_t sorted, struct row of_strea
 
 static bool add_new_streams(const struct controller *c, struct fetched *f)
 {
-    if (!command_version_is_known(c, COMMAND_VERSION_6)) {
-        return true;
-    }
     for (size_t i = 0, sorted = f->count; i < sorted; i++) {
         if (f->rows[i].kind == WEIR__ESCROW_ROW__KIND_STREAM &&
             watch_stream(c->watch, (uint32_t)f->rows[i].id) == NULL &&
@@ -245,23 +240,6 @@ static bool add_new_streams(const struct controller *c, struct fetched *f)
     }
     array_sort(f->rows, f->count, sizeof(*f->rows), by_kind_and_id);
     return true;
-}
-
-/* Under older commands, a stream that was archived since the backup would lose its archive. */
-static void note_needed_version(const struct controller *c, const Weir__EscrowRow *row)
-{
-    struct fetched *f = &own(c)->fetched;
-    const Weir__StreamInfo *info =
-        row->kind_case == WEIR__ESCROW_ROW__KIND_STREAM ? row->stream->info : NULL;
-    if (f->needed_version == 0 && watch_settings(c->watch)->command_version < COMMAND_VERSION_6 &&
-        info != NULL && info->attributes != NULL && watch_stream(c->watch, info->id) != NULL &&
-        info->attributes->archive_since_ms >
-            watch_attributes(c->watch, info->id)->archive_since_ms) {
-        f->needed_version = COMMAND_VERSION_6;
-        trace(
-            TRACE_WARNING, "restore",
-            "a stream was archived since the backup: waiting until all controllers run this release");
-    }
 }
 
 /* False: out of memory. */
@@ -301,7 +279,6 @@ static const char *take_page(struct controller *c, const Weir__EscrowPage *page)
         if (row == NULL || f->arena.failed || !keep_row(f, row, packed)) {
             return "a row is malformed, or out of memory";
         }
-        note_needed_version(c, row);
     }
     f->copy = page->copy;
     f->pages++;
@@ -403,7 +380,6 @@ static bool must_clear(const struct controller *c, const struct fetched *f)
 {
     AUTO(arena_release) struct arena arena = {0};
     return f->proposed == 0 && (f->broker != 0 || db_topic_totals(c->db)->bytes == 0) &&
-           command_version_is_known(c, COMMAND_VERSION_7) &&
            db_subscription_since(c->db, 0, &arena) != NULL;
 }
 
@@ -456,8 +432,7 @@ static uint64_t tick(struct controller *c)
         !db_is_to_be_renewed(c->db)) {
         choose(c);
     }
-    if (r->fetched.is_complete && !r->is_proposing &&
-        watch_settings(c->watch)->command_version >= r->fetched.needed_version) {
+    if (r->fetched.is_complete && !r->is_proposing ) {
         propose(c);
     }
     return r->is_waiting ? controller_now(c) + EVERY_MS : 0;

@@ -8,7 +8,6 @@
 #include "controller/active/usage.h"
 #include "controller/state/db/flows.h"
 #include "lib/flow/totals.h"
-#include "proto/schema/command_version.h"
 #include "proto/schema/flow_history.h"
 
 enum { INCREMENT_BITS = 40 /* so that no sum overflows */, HISTORY_PERIODS_MAX = 24 * 60 + 1 };
@@ -34,17 +33,6 @@ static void on_counted(struct controller *c, struct session_call *call, struct b
     reply_empty(call);
 }
 
-/* A text that was not sent is a constant, which must not be written to. */
-static void drop_notices(Weir__TableFlaws *flaws)
-{
-    if (flaws->sibling[0] != '\0') {
-        flaws->sibling[0] = '\0';
-    }
-    if (flaws->outdated[0] != '\0') {
-        flaws->outdated[0] = '\0';
-    }
-}
-
 void handle_flow_count(struct controller *c, struct session_call *call, Weir__FlowCount *in)
 {
     Weir__CmdFlows command = WEIR__CMD_FLOWS__INIT;
@@ -59,37 +47,18 @@ void handle_flow_count(struct controller *c, struct session_call *call, Weir__Fl
         session_reply_error(call, STATUS_INVALID, NULL, "too many counts, or one is too large");
         return;
     }
-    /* Until all controllers know flaws, the counts go on without them. They stay the request's, which is freed whole. */
-    Weir__TableFlaws *flaws[FLOW_INCREMENTS_MAX] = {0};
-    bool has_flaws = command_version_is_known(c, COMMAND_VERSION_7);
-    bool has_notices = command_version_is_known(c, COMMAND_VERSION_8);
-    for (size_t i = 0; i < in->n_increments; i++) {
-        flaws[i] = in->increments[i]->flaws;
-        if (flaws[i] != NULL && !has_notices) {
-            drop_notices(flaws[i]);
-        }
-        in->increments[i]->flaws = has_flaws ? flaws[i] : NULL;
-    }
     AUTO(arena_release) struct arena arena = {0};
     usage_of_increments(c, in, &arena, &command);
     command.count = in;
     command_for_call(c, call, &COMMAND(FLOWS, flows, &command),
                      1 + 2 * (uint32_t)(rows + command.n_usage + command.n_fan_out), on_counted);
-    for (size_t i = 0; i < in->n_increments; i++) {
-        in->increments[i]->flaws = flaws[i];
-    }
 }
 
 /* ---- rounds ---- */
 
-static bool is_counting(const struct controller *c)
-{
-    return command_version_is_known(c, COMMAND_VERSION_6);
-}
-
 void flows_add_counts(struct flows *all, struct flow *flow, Weir__FlowCounts *totals)
 {
-    if (flow == NULL || totals == NULL || flow->facts.counts != NULL || !is_counting(all->c)) {
+    if (flow == NULL || totals == NULL || flow->facts.counts != NULL ) {
         return;
     }
     if (flow->facts.kind == FLOW_KIND(SUBSCRIPTION)) {
@@ -106,7 +75,7 @@ void flows_add_counts(struct flows *all, struct flow *flow, Weir__FlowCounts *to
     facts->has_wrong_table = totals->flaws != NULL;
     if (totals->given_up > 0) {
         uint64_t ago_ms = all->clock_ms - min_u64(all->clock_ms, totals->given_up_at_ms);
-        /* Workers also report these messages of subscriptions as dropped, for older controllers. */
+        /* Workers also report these messages of subscriptions as dropped. */
         bool has_gaps = facts->dropped > 0 && facts->kind != FLOW_KIND(SUBSCRIPTION);
         facts->dropped_ms = has_gaps ? min_u64(facts->dropped_ms, ago_ms) : ago_ms;
         facts->dropped = totals->given_up + (has_gaps ? facts->dropped : 0);
@@ -184,7 +153,7 @@ void flows_reply_counts(struct flows *all, struct session_call *call, const Weir
     Weir__FlowCounts *list[FLOW_LISTED_MAX], unknown = WEIR__FLOW_COUNTS__INIT;
     Weir__Flows reply = WEIR__FLOWS__INIT;
     reply.counts = list;
-    for (size_t i = 0; i < in->n_counts_of && i < FLOW_LISTED_MAX && is_counting(all->c); i++) {
+    for (size_t i = 0; i < in->n_counts_of && i < FLOW_LISTED_MAX ; i++) {
         const Weir__Flow *of = in->counts_of[i];
         Weir__FlowCounts *totals =
             flows_is_visible(all->c, call, of) ? find_totals(all, of, &arena) : NULL;

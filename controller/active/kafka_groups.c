@@ -14,7 +14,6 @@
 #include "controller/active/duty.h"
 #include "controller/state/command/kafka_groups.h"
 #include "controller/state/db/shares.h"
-#include "proto/schema/command_version.h"
 #include "proto/schema/in_arena.h"
 
 enum {
@@ -100,11 +99,6 @@ static struct coordinator *core_for(struct controller *c, struct session_call *c
                                     const char *group, bool joins)
 {
     struct coordinator *core = groups_of(c)->core;
-    char why[GATE_TEXT_BYTES];
-    if (joins && command_is_held_back(c, COMMAND_VERSION_7, why)) {
-        session_reply_error(call, STATUS_UNSUPPORTED, NULL, "%s", why);
-        return NULL;
-    }
     struct db_kafka_group row;
     bool is_needed = core != NULL && !coordinator_holds(core, group) &&
                      db_kafka_group_get(c->db, group, &row) && (joins || row.member_count > 0);

@@ -11,7 +11,6 @@
 #include "controller/active/leases.h"
 #include "controller/context/rights.h"
 #include "lib/dynamodb/write.h"
-#include "proto/schema/command_version.h"
 #include "proto/wire/seqnum.h"
 
 enum {
@@ -267,7 +266,7 @@ static void edits_submit(struct lease_edits *edits, struct session_call *call)
     body.items_max = c->options.tables.items;
     body.bytes_max = c->options.tables.bytes;
     body.writes = &writes;
-    body.former = command_version_is_known(c, COMMAND_VERSION_7) ? &edits->former : NULL;
+    body.former = &edits->former;
     Weir__Command command = COMMAND(TABLE_WRITES, table_writes, &body);
     command_for_call(c, call, &command, (uint32_t)count, answer_reset);
 }

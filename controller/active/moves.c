@@ -14,7 +14,6 @@
 #include "controller/core/lag/lag.h"
 #include "controller/core/moves/plan.h"
 #include "controller/state/row.h"
-#include "proto/schema/command_version.h"
 
 enum {
     EVERY_MS = 200,
@@ -150,7 +149,7 @@ void moves_propose(struct controller *c, const struct plan_output *plan)
     weir__cmd_move_begin__init(&begin);
     begin.n_items = plan->count;
     begin.items = pointers;
-    begin.by_bytes = plan->is_weighed;
+    begin.by_bytes = true;
     command_of_ours(c, &COMMAND(MOVE_BEGIN, move_begin, &begin), (uint32_t)plan->count);
 }
 
@@ -363,7 +362,6 @@ static void make_plan(struct controller *c)
     struct plan_input in = {.brokers = broker,
                             .replace_after_ms = c->options.replace_after_ms,
                             .rebalance = db_rebalancing(c->db),
-                            .takes_many = command_version_is_known(c, COMMAND_VERSION_7),
                             .spread = own(c)->may_spread,
                             .at_once = at_once};
     fill_brokers(c, &in);

@@ -8,7 +8,6 @@
 #include "controller/state/keyring.h"
 #include "controller/state/secret/secret.h"
 #include "lib/access/keys.h"
-#include "proto/schema/command_version.h"
 #include "proto/schema/queue_keys.h"
 
 enum {
@@ -50,16 +49,14 @@ void queues_prepare(const struct controller *c, Weir__CmdQueue *command)
         command->topic->subscriptions_max = topics->subscriptions_max;
         command->topic->bytes_max = topics->bytes;
     }
-    if (command_version_is_known(c, COMMAND_VERSION_5)) {
-        command->avoided_ledgers = ledgers_damaged(c, &command->n_avoided_ledgers);
-    }
+    command->avoided_ledgers = ledgers_damaged(c, &command->n_avoided_ledgers);
     command->seed = random_u64();
 }
 
 /* A restored backup's retention has expired nothing. */
 bool queues_may_note_expiry(const struct controller *c)
 {
-    return !controller_awaits_escrow(c) && command_version_is_known(c, COMMAND_VERSION_6) &&
+    return !controller_awaits_escrow(c) && 
            expiry_clock_is_confirmed(c, controller_clock_ms(c));
 }
 
@@ -122,9 +119,6 @@ static void retry_keys(struct controller *c, struct key_pass *pass)
     command.retry_keys = ids;
     command.topic = pass->of_topics ? &topic : NULL;
     command.follow_aliases = pass->follows_aliases;
-    if (pass->follows_aliases && watch_settings(c->watch)->command_version < COMMAND_VERSION_5) {
-        return;
-    }
     if (!pass->is_running && (pass->is_needed || pass->ring_version != ring_version)) {
         pass->ring_version = ring_version;
         pass->position = 0;

@@ -1,5 +1,5 @@
-/* Users, groups, roles and policies: the first ones are made as soon as everybody knows them, and
- * whoever changes them waits for the brokers. */
+/* Users, groups, roles and policies: makes the first ones, and lets whoever changes them wait for the
+ * brokers. */
 #include <stdio.h>
 
 #include "base/trace.h"
@@ -12,7 +12,6 @@ enum {
     CONFIRM_MS = 10, /* between two looks whether brokers have confirmed */
     /* With a broker that does not: by then it knows that it is behind, and refuses users. */
     PATIENCE_MS = DOUBT_SETTLED_MS,
-    GONE_MS = 60 * 60 * 1000, /* nobody waits longer for a dead broker that no shard needs */
     SILENT_MS = DOUBT_ALONE_MS + 1000, /* a broker that nobody hears refuses users by then */
 };
 
@@ -34,43 +33,9 @@ static bool make(struct controller *c)
 
 /* ---- the first ones ---- */
 
-/* One that is away might come back as it was, and be refused while shards need it. */
-bool brokers_is_gone(const struct controller *c, const struct db_broker *broker)
-{
-    return broker->mode == DB_BROKER_REMOVED ||
-           (brokers_client(c, broker->id) == NULL && !broker->alive && broker->down_ms != 0 &&
-            controller_clock_ms(c) >= broker->down_ms + GONE_MS && !rejoins_miss(c, broker->id));
-}
-
-bool rights_are_held_back(struct controller *c, char out[GATE_TEXT_BYTES])
-{
-    if (command_is_held_back(c, RIGHTS_COMMAND, out)) {
-        return true;
-    }
-    size_t count = 0;
-    const struct db_broker *brokers = watch_brokers(c->watch, &count);
-    for (size_t i = 0; i < count; i++) {
-        const struct client *client = brokers_client(c, brokers[i].id);
-        if (brokers_is_gone(c, &brokers[i]) || (client != NULL && client->knows_rights)) {
-            continue;
-        }
-        (void)snprintf(
-            out, GATE_TEXT_BYTES,
-            client == NULL
-                ? "broker-%u is down and may run an older version without IAM support: start it, "
-                  "or remove it"
-                : "broker-%u runs an older version without IAM support: upgrade it first",
-            brokers[i].id);
-        return true;
-    }
-    (void)snprintf(out, GATE_TEXT_BYTES, "the initial users are being created: try again");
-    return false;
-}
-
 static void make_first(struct controller *c)
 {
-    char why[GATE_TEXT_BYTES];
-    if (db_meta(c->db)->has_cluster && !rights_are_held_back(c, why)) {
+    if (db_meta(c->db)->has_cluster ) {
         Weir__CmdRights first = WEIR__CMD_RIGHTS__INIT;
         first.first = true;
         command_of_ours(c, &COMMAND(RIGHTS, rights, &first), 1);

@@ -15,7 +15,6 @@
 #include "controller/active/duty.h"
 #include "controller/state/keyring.h"
 #include "controller/state/secret/secret.h"
-#include "proto/schema/command_version.h"
 
 #define PURPOSE_DATA_KEY "data key"
 
@@ -24,7 +23,6 @@ enum {
     DATA_KEY_AGE_DAYS = 90, /* then a stream gets another */
     EVERY_MS = 60 * 1000,
     EXPIRY_MS = 200,   /* at least between two looks for expired material */
-    MANAGED_SINCE = 4, /* the version of commands that can create all built-in keys */
     OPENED_MAX = 2048, /* a page each; more than one stream can need */
 };
 
@@ -307,14 +305,12 @@ struct ring_look {
     char due[DB_RING_ID_BYTES];      /* one that is to be rotated now */
     char expiring[DB_RING_ID_BYTES]; /* the one whose imported material expires first */
     uint64_t expires_ms;             /* 0: none does */
-    bool has_policies;               /* or grants */
 };
 
 static void look_at_key(const Weir__RingKey *key, void *context)
 {
     struct ring_look *look = context;
     look->keys++;
-    look->has_policies = look->has_policies || key->policy[0] != '\0' || key->n_grants > 0;
     if (key->expires_ms != 0 && (look->expires_ms == 0 || key->expires_ms < look->expires_ms)) {
         (void)snprintf(look->expiring, sizeof(look->expiring), "%s", key->id);
         look->expires_ms = key->expires_ms;
@@ -326,18 +322,6 @@ static void look_at_key(const Weir__RingKey *key, void *context)
         key->n_replicas == 0) {
         (void)snprintf(look->gone, sizeof(look->gone), "%s", key->id);
     }
-}
-
-bool ring_has_policies(struct controller *c)
-{
-    struct ring_look look = {0};
-    db_ring_each(c->db, look_at_key, &look);
-    return look.has_policies;
-}
-
-bool ring_broker_enforces_policies(struct session *session)
-{
-    return session_commands(session) >= COMMAND_VERSION_5;
 }
 
 static void expire_material(struct controller *c, struct ring_look *look)
@@ -462,7 +446,7 @@ void ring_look(struct controller *c)
 static bool lacks_builtin_keys(struct controller *c)
 {
     return c->options.secrets != NULL && !own(c)->has_builtin_keys &&
-           command_version_is_known(c, MANAGED_SINCE) && sealing_closed(c) == 0;
+            sealing_closed(c) == 0;
 }
 
 static void on_applied(struct controller *c, const struct db_changes *changes)

@@ -8,7 +8,6 @@
 #include "base/random.h"
 #include "base/trace.h"
 #include "lib/archive/wire.h"
-#include "proto/schema/command_version.h"
 
 enum {
     SITE_TICK_MS = 500,
@@ -39,7 +38,7 @@ static struct site_watch *site_of(const struct controller *c)
 static bool site_has_claims(const struct controller *c)
 {
     const Weir__ClusterSettings *settings = watch_settings(c->watch);
-    return settings != NULL && settings->command_version >= COMMAND_VERSION_8 &&
+    return settings != NULL && 
            settings->archive != NULL && !db_is_to_be_renewed(c->db);
 }
 

@@ -45,7 +45,7 @@ void sizes_report(struct controller *c, uint32_t broker, const Weir__BrokerLoad 
                                         .written_ms = from->written_ms,
                                         .gaps = from->gaps,
                                         .gap_values = from->n_gaps,
-                                        .local_start = archive_listed_from(c, from),
+                                        .local_start = from->local_start,
                                         .reported_ms = controller_now(c),
                                         .has_ordinals = from->has_ordinals,
                                         .first_ordinal = from->first_ordinal,

@@ -6,7 +6,6 @@
 #include "controller/active/standby.h"
 #include "lib/archive/site_name.h"
 #include "lib/delivery/spec/target.h"
-#include "proto/schema/command_version.h"
 
 /* `command.action` stays NONE if the site already does what is asked. */
 struct site_request {
@@ -199,10 +198,6 @@ static enum status site_control_forget(struct site_request *r)
 
 static enum status site_control_judge(struct site_request *r)
 {
-    char why[GATE_TEXT_BYTES];
-    if (command_is_held_back(r->c, COMMAND_VERSION_8, why)) {
-        return error_set(&r->error, STATUS_UNSUPPORTED, "%s", why);
-    }
     if (db_is_to_be_renewed(r->c->db) || standby_is_to_be_founded(r->c)) {
         return error_set(&r->error, STATUS_UNAVAILABLE, "the site is starting over");
     }

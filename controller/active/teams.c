@@ -15,7 +15,6 @@
 #include "controller/core/team_rate.h"
 #include "lib/team/team.h"
 #include "proto/schema/archive_rules.h"
-#include "proto/schema/command_version.h"
 
 enum {
     EVERY_MS = 1000,
@@ -369,7 +368,7 @@ void handle_team_control(struct controller *c, struct session_call *call, Weir__
 {
     Weir__Command command = COMMAND(TEAM, team, in);
     if (in->team != NULL) {
-        in->team->counts_all = command_version_is_known(c, COMMAND_VERSION_8);
+        in->team->counts_all = true;
     }
     command.request = in->request;
     command_for_call_observed(c, call, &command, 1, answer_control, on_team_changed);

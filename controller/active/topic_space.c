@@ -10,7 +10,6 @@
 #include "base/stream_name.h"
 #include "controller/active/flows.h"
 #include "controller/core/lag/lag.h"
-#include "proto/schema/command_version.h"
 
 enum {
     EVERY_MS = 2000,
@@ -178,7 +177,6 @@ static bool goes_further(const struct controller *c, const Weir__CmdTopic__Free 
 static bool may_free_topics(struct controller *c)
 {
     return !controller_awaits_escrow(c) &&
-           watch_settings(c->watch)->command_version >= COMMAND_VERSION_5 &&
            expiry_clock_is_confirmed(c, controller_clock_ms(c));
 }
 

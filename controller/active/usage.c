@@ -7,7 +7,6 @@
 #include "base/array.h"
 #include "base/minmax.h"
 #include "controller/state/db/usage.h"
-#include "proto/schema/command_version.h"
 
 enum {
     BATCH_ROWS = 1500, /* with one more report, and the longest names, it fits into a command */
@@ -153,7 +152,7 @@ static void submit_usage(struct controller *c)
     }
     for (size_t i = 0; i < batch->sheet.count; i++) {
         batch->sheet.rows[i]->n_amounts =
-            command_version_is_known(c, COMMAND_VERSION_8) ? USAGE_UNITS : USAGE_FIRST_UNITS;
+            USAGE_UNITS;
     }
     in.rows = batch->sheet.rows;
     in.n_rows = batch->sheet.count;
@@ -196,9 +195,6 @@ static uint64_t tick_usage(struct controller *c)
 {
     struct usage_state *own = usage_state_of(c);
     uint64_t now_ms = controller_now(c);
-    if (!command_version_is_known(c, COMMAND_VERSION_7)) {
-        return now_ms + COMMIT_BUSY_MS / 5;
-    }
     if (now_ms >= own->sample_ms) {
         own->sample_ms = now_ms + usage_levels_sample(c);
     }
@@ -217,16 +213,6 @@ void usage_store_soon(struct controller *c)
 }
 
 /* ---- calls ---- */
-
-static bool is_usage_counted(struct controller *c, struct session_call *call)
-{
-    if (!command_version_is_known(c, COMMAND_VERSION_7)) {
-        session_reply_error(call, STATUS_UNSUPPORTED, NULL,
-                            "usage is recorded once all controllers are upgraded");
-        return false;
-    }
-    return true;
-}
 
 static Weir__CmdUsage__Mark *find_usage_mark(const struct usage_batch *batch, uint64_t sender)
 {
@@ -268,9 +254,6 @@ void handle_usage_report(struct controller *c, struct session_call *call, Weir__
         reply_malformed(call);
         return;
     }
-    if (!is_usage_counted(c, call)) {
-        return;
-    }
     /* After the restore of a backup, the sender no longer has all that follows the mark. */
     reply.stored = reply.received =
         max_u64(db_usage_mark(c->db, report->sender), report->oldest - 1);
@@ -296,9 +279,6 @@ void handle_usage_report(struct controller *c, struct session_call *call, Weir__
 void handle_usage(struct controller *c, struct session_call *call, Weir__GetUsage *in)
 {
     struct usage_state *own = usage_state_of(c);
-    if (!is_usage_counted(c, call)) {
-        return;
-    }
     bool waits = in->page == 0 && in->until_hour >= usage_hour_now(c) &&
                  own->reader_count < WAITING_READERS_MAX;
     struct usage_reader *reader = waits ? malloc(sizeof(*reader)) : NULL;

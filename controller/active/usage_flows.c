@@ -5,7 +5,6 @@
 #include "controller/state/db/owner.h"
 #include "controller/state/db/usage.h"
 #include "lib/usage/owner.h"
-#include "proto/schema/command_version.h"
 
 /* Gives the row its owner, and amounts of 0. False: out of memory. */
 static bool begin_flow_row(const struct controller *c, Weir__UsageRow owner, size_t units,
@@ -89,12 +88,10 @@ static void add_fan_out(const struct controller *c, const Weir__FlowCount *in, s
 void usage_of_increments(const struct controller *c, Weir__FlowCount *in, struct arena *arena,
                          Weir__CmdFlows *out)
 {
-    if (command_version_is_known(c, COMMAND_VERSION_8)) {
-        add_fan_out(c, in, arena, out);
-    }
+    add_fan_out(c, in, arena, out);
     Weir__UsageRow *rows = arena_take(arena, (in->n_increments + 1) * sizeof(*rows));
     out->usage = arena_take(arena, (in->n_increments + 1) * sizeof(Weir__UsageRow *));
-    bool is_counted = !arena->failed && command_version_is_known(c, COMMAND_VERSION_7);
+    bool is_counted = !arena->failed ;
     for (size_t i = 0; i < in->n_increments; i++) {
         Weir__FlowIncrement *increment = in->increments[i];
         if (is_counted) {

@@ -7,7 +7,6 @@
 #include "base/trace.h"
 #include "controller/context/engine.h"
 #include "controller/context/fence.h"
-#include "proto/schema/command_version.h"
 
 struct command_call {
     struct pipeline_request request;
@@ -35,14 +34,10 @@ static void call_done(struct pipeline_request *request, const struct db_result *
     free(waiting);
 }
 
-enum { BY_FIELD = 3 };
 
 void command_sign(struct controller *c, Weir__Command *command)
 {
-    uint32_t version = command_field_version(&weir__command__descriptor, BY_FIELD);
-    if (gate_holder(&c->engine->gate, version) == NULL) {
-        command->by = c->engine->by[0] != '\0' ? c->engine->by : c->engine->name;
-    }
+    command->by = c->engine->by[0] != '\0' ? c->engine->by : c->engine->name;
 }
 
 bool controller_awaits_escrow(const struct controller *c)
@@ -88,8 +83,7 @@ enum status command_submit(struct controller *c, Weir__Command *command, uint32_
         return STATUS_UNAVAILABLE;
     }
     command->time_ms = controller_clock_ms(c);
-    bool divides = c->options.history_divisor > 1 && command_version_is_known(c, COMMAND_VERSION_6);
-    command->history_divisor = divides ? c->options.history_divisor : 0;
+    command->history_divisor = c->options.history_divisor > 1 ? c->options.history_divisor : 0;
     enum status status = pipeline_submit(&c->engine->pipeline, command, weight, request, done);
     if (status == STATUS_OK) {
         controller_wake(c);
@@ -107,7 +101,7 @@ void command_note(struct controller *c, const char *format, ...)
     Weir__CmdNoted noted = WEIR__CMD_NOTED__INIT;
     noted.text = text;
     Weir__Command command = COMMAND(NOTED, noted, &noted);
-    if (c->active && gate_holder(&c->engine->gate, command_version(&command.base)) == NULL) {
+    if (c->active ) {
         command_of_ours(c, &command, 1);
     }
 }

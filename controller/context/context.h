@@ -37,8 +37,6 @@ struct client {
     uint64_t dropped_up_to[DISKS_MAX]; /* DROP_SHARDS was sent up to this shard, for each disk */
     Weir__BrokerBeat *beat;            /* its last one; empty before the first */
     uint64_t beat_ms;                  /* when that came: controller_now() */
-    bool knows_rights;                 /* a broker that judges by users and policies */
-    bool knows_queues, knows_groups, knows_archive;
     uint64_t queues_version; /* of the rows of queues that it has confirmed */
     const char *rejection;   /* of its last registration, as in weir_controller_rejected; or NULL */
     uint64_t duplicate_ms;   /* since when it has asked for the place of a running broker; or 0 */

@@ -13,7 +13,6 @@
 #include "controller/gateway/keys.h"
 #include "controller/gateway/roles.h"
 #include "controller/state/secret/secret.h"
-#include "proto/schema/command_version.h"
 
 enum { SIGNING_DATES_MAX = 4, DATE_BYTES = 9, DAYS_AROUND = 2 };
 
@@ -223,7 +222,7 @@ void keys_note_use(struct controller *c, const char *access_key, struct bytes to
     uses.uses = list;
     uses.n_uses = 1;
     struct db_key row;
-    if (c->active && watch_settings(c->watch)->command_version >= COMMAND_VERSION_7 &&
+    if (c->active && 
         is_use_news(c, &use) && db_key_get(c->db, use.id, &row)) {
         command_of_ours(c, &COMMAND(KEY_USES, key_uses, &uses), 1);
     }

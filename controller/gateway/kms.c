@@ -10,7 +10,6 @@
 #include "controller/gateway/requests.h"
 #include "controller/state/secret/secret.h"
 #include "lib/access/access.h"
-#include "proto/schema/command_version.h"
 #include "proto/schema/in_arena.h"
 
 /* A request whose command is on its way. */
@@ -104,40 +103,6 @@ static bool changes_rights(const Weir__CmdRing__Change *change)
     return change->sets_policy || change->grant != NULL || change->revoked_grant[0] != '\0';
 }
 
-/* Older brokers would ignore a policy or a grant. One that is down cannot register afterwards. */
-static bool waits_for_broker(struct controller *c, const Weir__CmdRing__Change *change,
-                             struct db_result *result)
-{
-    enum { OLD_POLICY_MAX = 20480 }; /* of 1.0.0 */
-    size_t count = 0;
-    const struct db_broker *brokers = watch_brokers(c->watch, &count);
-    for (size_t i = 0; changes_rights(change) && i < count; i++) {
-        const struct client *client = brokers_client(c, brokers[i].id);
-        if (client == NULL && brokers[i].alive && !ring_has_policies(c)) {
-            result->status = STATUS_UNAVAILABLE; /* it is about to register */
-            return true;
-        }
-        if (client != NULL && session_commands(client->session) < COMMAND_VERSION_6 &&
-            iam_characters(bytes_of_string(change->policy)) > OLD_POLICY_MAX) {
-            result->status = STATUS_UNSUPPORTED;
-            (void)snprintf(
-                result->text, sizeof(result->text),
-                "broker-%u runs an older version, which reads key policies of up to 20 KiB: upgrade it first",
-                client->broker);
-            return true;
-        }
-        if (client != NULL && !ring_broker_enforces_policies(client->session)) {
-            result->status = STATUS_UNSUPPORTED;
-            (void)snprintf(result->text, sizeof(result->text),
-                           "broker-%u runs an older version, which ignores key policies and "
-                           "grants: upgrade it first",
-                           client->broker);
-            return true;
-        }
-    }
-    return false;
-}
-
 NODISCARD static enum status submit(struct aws_request *r, struct kms_call *call,
                                     uint8_t token[DB_REQUEST_BYTES])
 {
@@ -194,13 +159,11 @@ static void operate(struct aws_request *r, struct kms_call *call)
 
 void kms_requested(struct aws_request *r)
 {
-    char why[GATE_TEXT_BYTES];
     uint8_t token[DB_REQUEST_BYTES];
     struct db_result result = {0};
     struct kms_call call = call_of(r);
     if (rights_version(call.rights) == 0) {
-        (void)rights_are_held_back(r->c, why);
-        aws_refuse(r, 503, "ServiceUnavailable", why);
+        aws_refuse(r, 503, "ServiceUnavailable", RIGHTS_NOT_YET_TEXT);
     } else if (!aws_request_token(r, token)) {
         aws_refuse(r, 500, "KMSInternalException", "The controller is out of memory.");
     } else if (db_request_get(r->c->db, token, &result)) {
@@ -211,13 +174,7 @@ void kms_requested(struct aws_request *r)
             session_reply_error(r->call, STATUS_BUSY, NULL, "a key pair is being generated");
         } else if (!call.has_command || r->arena.failed) {
             answer(r, &call);
-        } else if (waits_for_broker(r->c, call.command.change, &result)) {
-            answer_result(r, &result);
         } else if ((result.status = submit(r, &call, token)) != STATUS_OK) {
-            if (command_version(&call.command.base) >= COMMAND_VERSION_5 &&
-                command_is_held_back(r->c, COMMAND_VERSION_5, why)) {
-                (void)snprintf(result.text, sizeof(result.text), "%s", why);
-            }
             answer_result(r, &result);
         }
     }

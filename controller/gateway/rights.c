@@ -15,7 +15,6 @@
 #include "controller/state/db/indexes.h"
 #include "controller/state/secret/secret.h"
 #include "lib/aws/xml.h"
-#include "proto/schema/command_version.h"
 
 #define NAMESPACE "https://iam.amazonaws.com/doc/2010-05-08/"
 
@@ -365,12 +364,6 @@ static struct under_way *under_way_new(struct controller *c, const struct rights
     return u;
 }
 
-static bool adds_first_provider(const struct iam_call *call)
-{
-    return call->row_count > 0 && call->rows[0]->kind == WEIR__RIGHTS_ROW__KIND__PROVIDER &&
-           rights_count(call->rights, WEIR__RIGHTS_ROW__KIND__PROVIDER) == 0;
-}
-
 static void run(struct controller *c, const struct rights_ask *ask, struct iam_call *call)
 {
     if (call->answer.is_json) {
@@ -379,20 +372,6 @@ static void run(struct controller *c, const struct rights_ask *ask, struct iam_c
     iam_operate(call, ask->operation);
     if (call->http != 0) {
         refuse(ask->call, ask->id, call->http, call->code, call->text);
-        return;
-    }
-    if (call->row_count > 0 && call->rows[0]->kind == WEIR__RIGHTS_ROW__KIND__SETTING &&
-        !call->rows[0]->gone && !servers_have_reached(c, COMMAND_VERSION_6)) {
-        refuse(
-            ask->call, ask->id, 503, "ServiceUnavailable",
-            "A broker or controller runs 1.0.0 or older, or has yet to report its version: see weirctl upgrade check.");
-        return;
-    }
-    /* A broker of 1.1 does not see a session's subject, and would ignore a Deny that names it. */
-    if (adds_first_provider(call) && !servers_have_reached(c, COMMAND_VERSION_7)) {
-        refuse(
-            ask->call, ask->id, 503, "ServiceUnavailable",
-            "A broker or controller runs 1.1 or older, or has yet to report its version: see weirctl upgrade check.");
         return;
     }
     if (call->row_count > 0 && c->engine->is_changing_rights) {
@@ -458,15 +437,14 @@ static void assume(struct controller *c, const struct rights_ask *ask, struct ia
 
 void rights_ask(struct controller *c, const struct rights_ask *ask)
 {
-    char why[GATE_TEXT_BYTES];
     struct rights *rights = rights_now(c);
     const Weir__ClusterSettings *settings = watch_settings(c->watch);
     if (rights_version(rights) == 0) {
-        (void)rights_are_held_back(c, why);
         if (ask->id == NULL) {
-            session_reply_error(ask->call, STATUS_BUSY, NULL, "%s", why); /* weirctl comes again */
+            /* weirctl comes again */
+session_reply_error(ask->call, STATUS_BUSY, NULL, RIGHTS_NOT_YET_TEXT);
         } else {
-            refuse(ask->call, ask->id, 503, "ServiceUnavailable", why);
+            refuse(ask->call, ask->id, 503, "ServiceUnavailable", RIGHTS_NOT_YET_TEXT);
         }
         return;
     }
@@ -480,7 +458,6 @@ void rights_ask(struct controller *c, const struct rights_ask *ask)
                             .form = ask->form,
                             .keys = list.keys,
                             .key_count = list.count,
-                            .knows_key_uses = servers_have_reached(c, COMMAND_VERSION_7),
                             .each_stored = stored_grants_each,
                             .cluster = c,
                             .answer = {.is_json = ask->id == NULL}};

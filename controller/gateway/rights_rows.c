@@ -6,7 +6,6 @@
 #include "controller/gateway/requests.h"
 #include "controller/gateway/rights.h"
 #include "lib/iam/rights/size.h"
-#include "proto/schema/command_version.h"
 
 enum { PART_BYTES = 1024 * 1024, PART_ROWS = 4096 };
 _Static_assert((int)RIGHTS_BYTES_MAX < (int)SESSION_QUEUE_MAX, "all parts are queued at once");
@@ -54,10 +53,7 @@ static void add_to_part(const Weir__RightsRow *row, void *context)
 {
     struct part *part = context;
     size_t bytes = 0;
-    /* An older broker would fail on it. None is registered while a setting is on. */
-    bool is_unknown = row->kind == WEIR__RIGHTS_ROW__KIND__SETTING && row->gone &&
-                      session_commands(part->call->session) < COMMAND_VERSION_6;
-    if (part->status != STATUS_OK || is_unknown || !rights_row_is_for_brokers(row)) {
+    if (part->status != STATUS_OK || !rights_row_is_for_brokers(row)) {
         return;
     }
     Weir__RightsRow *copy = copy_for_brokers(row, &bytes);
@@ -95,7 +91,7 @@ void handle_get_rights(struct controller *c, struct session_call *call, Weir__Ge
     /* A broker that starts over loses its keys too, even if it did not expect to. And it will
      * confirm our version, which may include a change of a key that it has not heard of. */
     bool lacks_keys = part->message.full || in->version < rights_keys_since(c);
-    bool with_keys = in->with_keys || (lacks_keys && ring_broker_enforces_policies(call->session));
+    bool with_keys = in->with_keys || lacks_keys;
     db_rights_each(c->db, is_full ? 0 : in->version, add_to_part, part);
     for (size_t i = 0; with_keys && i < rights_count(rights, WEIR__RIGHTS_ROW__KIND__KEY); i++) {
         add_to_part(rights_at(rights, WEIR__RIGHTS_ROW__KIND__KEY, i), part);

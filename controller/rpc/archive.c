@@ -6,7 +6,6 @@
 #include "base/cleanup.h"
 #include "controller/rpc/internal.h"
 #include "lib/iam/rights/resource.h"
-#include "proto/schema/command_version.h"
 
 /* Slashes at the ends do not count. */
 static bool names_other(const char *given, const char *old)
@@ -39,19 +38,7 @@ static enum status check_set(struct controller *c, const Weir__ArchiveSettings *
             error, STATUS_IN_USE,
             "the archive's target, bucket and prefix cannot change after a restore has written there");
     }
-    char why[GATE_TEXT_BYTES];
-    if (in->covers_all && command_is_held_back(c, COMMAND_VERSION_8, why)) {
-        return error_set(error, STATUS_UNSUPPORTED, "%s", why);
-    }
-    if (in->covers_all && !old->covers_all && !servers_have_reached(c, COMMAND_VERSION_8)) {
-        return error_set(error, STATUS_UNSUPPORTED,
-                         "--all waits for the upgrade to be finished: see weirctl upgrade check");
-    }
-    enum status status =
-        archive_check_target(c, in->target[0] != '\0' ? in->target : old->target,
-                             in->bucket[0] != '\0' ? in->bucket : old->bucket, error);
-    return status == STATUS_OK ? brokers_check_feature(c, FEATURE_ARCHIVE, "archives", error)
-                               : status;
+    return archive_check_target(c, in->target[0] != '\0' ? in->target : old->target, in->bucket[0] != '\0' ? in->bucket : old->bucket, error);
 }
 
 static void answer(struct controller *c, struct session_call *call, struct bytes body)

@@ -120,10 +120,6 @@ NODISCARD enum status hashes_start(struct controller *c);
 /* Tells them now, also whether our disk hangs. */
 void hashes_send(struct controller *c);
 
-/* features.c: the first use of a feature waits for all brokers to know it. `what` names it. */
-enum broker_feature { FEATURE_QUEUES /* and topics */, FEATURE_ARCHIVE, FEATURE_KAFKA };
-NODISCARD enum status brokers_check_feature(const struct controller *c, enum broker_feature feature,
-                                            const char *what, struct error *error);
 
 /* site_stage.c: the process starts over, and these do not return, if it is ready for a start that the
  * settings show as decided, or with which another controller has begun. */

@@ -10,7 +10,6 @@
 #include "base/tick.h"
 #include "base/trace.h"
 #include "controller/rpc/internal.h"
-#include "proto/schema/command_version.h"
 
 enum {
     TICK_MS = 200,
@@ -111,7 +110,6 @@ static bool may_add(const struct controller *c, const struct raft_node_status *r
 static bool may_lack_key(const struct controller *c, uint32_t id)
 {
     return c->options.secrets != NULL && sealing_closed(c) == 0 &&
-           session_commands(raft_node_peer(c->engine->raft, id).session) >= COMMAND_VERSION_6 &&
            reseal_match_of(c, id) != RESEAL_SAME_KEY;
 }
 

@@ -157,7 +157,7 @@ static enum status check_policy(const Weir__QueueControl *in, struct error *erro
                : error_set(error, STATUS_VALIDATION, "Invalid Policy: %s", why.text);
 }
 
-static enum status check_change(const struct controller *c, const struct session_call *call,
+static enum status check_change( const struct session_call *call,
                                 const Weir__QueueControl *in, struct error *error)
 {
     if ((unsigned)in->action > WEIR__QUEUE_CONTROL__ACTION__ADOPT ||
@@ -167,10 +167,7 @@ static enum status check_change(const struct controller *c, const struct session
     if (in->action >= WEIR__QUEUE_CONTROL__ACTION__PARTS && call->caller.role != RPC_ROLE_ADMIN) {
         return error_set(error, STATUS_DENIED, "only an administrator changes the parts of queues");
     }
-    enum status status = check_policy(in, error);
-    return status == STATUS_OK && in->action == WEIR__QUEUE_CONTROL__ACTION__CREATE
-               ? brokers_check_feature(c, FEATURE_QUEUES, "queues", error)
-               : status;
+    return check_policy(in, error);
 }
 
 static void gather_orphans(struct controller *c, Weir__CmdQueue *command)
@@ -190,7 +187,7 @@ static void change(struct controller *c, struct session_call *call, Weir__QueueC
     struct error error = {.text = "the controller has no random numbers"};
     Weir__QueueLoads__Orphan *orphans[ADOPTED_MAX];
     Weir__CmdQueue queue = WEIR__CMD_QUEUE__INIT;
-    enum status status = check_change(c, call, in, &error);
+    enum status status = check_change( call, in, &error);
     if (status != STATUS_OK) {
         session_reply_error(call, status, NULL, "%s", error.text);
         return;

@@ -10,7 +10,6 @@
 #include "controller/rpc/internal.h"
 #include "controller/state/secret/secret.h"
 #include "lib/kafka_topic/settings.h"
-#include "proto/schema/command_version.h"
 
 enum { STREAM_ID_TEXT = 24, TOPIC_ID_BYTES = 16 };
 
@@ -45,23 +44,8 @@ static void make_stream_id(char out[STREAM_ID_TEXT + 1])
     out[STREAM_ID_TEXT] = '\0';
 }
 
-/* An older broker would not enforce such a setting. */
-NODISCARD static enum status check_settings_are_known(struct controller *c,
-                                                      const Weir__KafkaChange *in,
-                                                      struct error *error)
-{
-    char why[GATE_TEXT_BYTES] = "a broker has an earlier release: see weirctl upgrade check";
-    const char *name = kafka_change_find_new(in);
-    if (name != NULL && (command_is_held_back(c, COMMAND_VERSION_8, why) ||
-                         !servers_have_reached(c, COMMAND_VERSION_8))) {
-        return error_set(error, STATUS_UNSUPPORTED,
-                         "This value of %s waits for the upgrade to be finished: %s", name, why);
-    }
-    return STATUS_OK;
-}
-
 /* Checks a change of a Kafka topic, and gives it its ID. False: the call was answered. */
-static bool prepare_kafka(struct controller *c, struct session_call *call, Weir__KafkaChange *in)
+static bool prepare_kafka( struct session_call *call, Weir__KafkaChange *in)
 {
     struct error error;
     enum status status = kafka_change_check(in, &error);
@@ -69,10 +53,7 @@ static bool prepare_kafka(struct controller *c, struct session_call *call, Weir_
         (in->action == WEIR__KAFKA_CHANGE__ACTION__OFF && in->n_set + in->n_remove > 0)) {
         status = error_set(&error, STATUS_INVALID,
                            "Only a stream that is switched on has Kafka settings.");
-    } else if (status == STATUS_OK) {
-        status = brokers_check_feature(c, FEATURE_KAFKA, "Kafka topics", &error);
     }
-    status = status != STATUS_OK ? status : check_settings_are_known(c, in, &error);
     free(in->id.data);
     in->id = (ProtobufCBinaryData){.data = malloc(TOPIC_ID_BYTES), .len = TOPIC_ID_BYTES};
     if (in->id.data == NULL) {
@@ -88,7 +69,7 @@ static bool prepare_kafka(struct controller *c, struct session_call *call, Weir_
 
 void handle_create_stream(struct controller *c, struct session_call *call, Weir__CreateStream *in)
 {
-    if (in->kafka != NULL && !prepare_kafka(c, call, in->kafka)) {
+    if (in->kafka != NULL && !prepare_kafka( call, in->kafka)) {
         return;
     }
     Weir__CmdCreateStream create;
@@ -98,7 +79,7 @@ void handle_create_stream(struct controller *c, struct session_call *call, Weir_
     create.retention_hours = in->retention_hours;
     create.allow_fewer_zones = in->allow_fewer_zones;
     create.allow_dead_broker =
-        stream_is_of_results(in->name) && command_version_is_known(c, COMMAND_VERSION_6);
+        stream_is_of_results(in->name) ;
     create.limited = in->limited;
     create.mode = in->mode;
     create.max_record_kib = in->max_record_kib;
@@ -230,7 +211,6 @@ static enum status check_control(struct controller *c, const struct session_call
     return in->kind_case == WEIR__STREAM_CONTROL__KIND_ENCRYPTION ? own_data_key(c, in) : STATUS_OK;
 }
 
-/* 0 also while an older controller could not apply it: then the scaling task follows up. */
 static uint32_t warm_shards_of(const struct controller *c, const Weir__StreamControl *in)
 {
     const struct db_stream *stream = watch_stream_find(c->watch, in->name);
@@ -240,7 +220,7 @@ static uint32_t warm_shards_of(const struct controller *c, const Weir__StreamCon
                      : in->kind_case == WEIR__STREAM_CONTROL__KIND_MODE && in->mode->has_warm
                          ? in->mode->warm_mibps
                          : 0;
-    return mibps == 0 || a == NULL || gate_holder(&c->engine->gate, COMMAND_VERSION_6) != NULL
+    return mibps == 0 || a == NULL 
                ? 0
                : scaling_warm_shards(c, a->limits, mibps);
 }
@@ -252,13 +232,7 @@ void handle_stream_control(struct controller *c, struct session_call *call, Weir
     bool is_of_kafka = in->kind_case == WEIR__STREAM_CONTROL__KIND_KAFKA;
     if (status != STATUS_OK) {
         session_reply_error(call, status, NULL, "this change of a stream: %s", status_text(status));
-    } else if (in->kind_case == WEIR__STREAM_CONTROL__KIND_RETENTION_SIZE &&
-               in->retention_size->mib != 0 && !servers_have_reached(c, COMMAND_VERSION_7)) {
-        session_reply_error(
-            call, STATUS_INVALID, NULL,
-            "a broker or controller runs 1.1 or older, which ignores a size, or has "
-            "yet to report its version: see weirctl upgrade check");
-    } else if (is_of_kafka ? prepare_kafka(c, call, in->kafka)
+    } else if (is_of_kafka ? prepare_kafka( call, in->kafka)
                            : !deletes || !reject_while_displaced(c, call)) {
         bool touches_shards =
             deletes || (is_of_kafka && in->kafka->action == WEIR__KAFKA_CHANGE__ACTION__ON);
@@ -266,8 +240,7 @@ void handle_stream_control(struct controller *c, struct session_call *call, Weir
         control.control = in;
         control.warm_shards = warm_shards_of(c, in);
         control.limits_by_user = in->kind_case == WEIR__STREAM_CONTROL__KIND_STREAM_LIMITS &&
-                                 !rights_probe(c, call, ACCESS_weir_LimitStream, access_cluster) &&
-                                 command_version_is_known(c, COMMAND_VERSION_8);
+                                 !rights_probe(c, call, ACCESS_weir_LimitStream, access_cluster) ;
         Weir__Command command = COMMAND(STREAM_CONTROL, stream_control, &control);
         command.request = in->request;
         command_for_call(c, call, &command,
@@ -280,15 +253,6 @@ void handle_reshard(struct controller *c, struct session_call *call, Weir__Resha
 {
     if (in->kind_case == WEIR__RESHARD__KIND__NOT_SET) {
         session_reply_error(call, STATUS_INVALID, NULL, "a split, a merge or a number of shards");
-        return;
-    }
-    const struct db_stream *stream = watch_stream_find(c->watch, in->name);
-    if (stream != NULL && watch_attributes(c->watch, stream->id)->kafka != NULL &&
-        !servers_have_reached(c, COMMAND_VERSION_8)) {
-        session_reply_error(call, STATUS_UNSUPPORTED, NULL,
-                            "Stream %s is a Kafka topic, which gets more partitions only after the "
-                            "upgrade is finished: see weirctl upgrade check.",
-                            in->name);
         return;
     }
     Weir__CmdReshard reshard = WEIR__CMD_RESHARD__INIT;

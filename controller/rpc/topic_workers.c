@@ -5,7 +5,6 @@
 #include "base/trace.h"
 #include "controller/active/sizes.h"
 #include "controller/rpc/topics.h"
-#include "proto/schema/command_version.h"
 
 /* Never 0, which asks for a reset. */
 static uint64_t revision(const struct controller *c)
@@ -295,10 +294,6 @@ void handle_topic_cursors(struct controller *c, struct session_call *call, Weir_
         reply.has_passed = has_passed(c, in->has_passed);
         queues_reply(c, call, &reply.base);
     } else if (in->n_writes > 0 || in->progress[0] != '\0') {
-        bool is_counting = command_version_is_known(c, COMMAND_VERSION_6);
-        for (size_t i = 0; !is_counting && i < in->n_writes; i++) {
-            in->writes[i]->undecided = 0;
-        }
         command_for_call(c, call, &command, 1 + 4 * (uint32_t)in->n_writes, on_cursors_written);
     } else if (command_topic_lease_holds(c->db,
                                          in)) { /* so we have all that earlier owners wrote */

@@ -301,7 +301,7 @@ static void change(struct controller *c, struct session_call *call, Weir__TopicC
                      topics_acknowledge);
 }
 
-static enum status check(const struct controller *c, const Weir__TopicControl *in,
+static enum status check( const Weir__TopicControl *in,
                          struct error *error)
 {
     const ProtobufCMessageDescriptor *settings = in->subscription != NULL
@@ -316,16 +316,14 @@ static enum status check(const struct controller *c, const Weir__TopicControl *i
     if (lists_subscriptions(in) && in->after.len != 0 && in->after.len != POSITION_BYTES) {
         return error_set(error, STATUS_INVALID, "NextToken");
     }
-    bool may_be_first = in->action == WEIR__TOPIC_CONTROL__ACTION__CREATE ||
-                        in->action == WEIR__TOPIC_CONTROL__ACTION__ROTATE_KEY;
-    return may_be_first ? brokers_check_feature(c, FEATURE_QUEUES, "topics", error) : STATUS_OK;
+    return STATUS_OK;
 }
 
 void handle_topic_control(struct controller *c, struct session_call *call, Weir__TopicControl *in)
 {
     struct error error;
     bool imports = in->action == WEIR__TOPIC_CONTROL__ACTION__IMPORT;
-    if (check(c, in, &error) != STATUS_OK) {
+    if (check(in, &error) != STATUS_OK) {
         session_reply_error(call, error.status, NULL, "%s", error.text);
     } else if (in->action >= WEIR__TOPIC_CONTROL__ACTION__GET && !imports) {
         struct view v;

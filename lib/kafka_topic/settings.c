@@ -40,7 +40,7 @@ const struct kafka_setting kafka_settings[] = {
             .choices = "producer, uncompressed, gzip, snappy, lz4, zstd"),
     SETTING("compression.zstd.level", NULL, "3", INT, .least = -131072, .most = 22),
     SETTING("delete.retention.ms", "log.cleaner.delete.retention.ms", "86400000", LONG),
-    SETTING("errors.deadletterqueue.group.enable", NULL, "false", BOOLEAN, .since_8 = true),
+    SETTING("errors.deadletterqueue.group.enable", NULL, "false", BOOLEAN),
     SETTING("file.delete.delay.ms", NULL, "60000", LONG),
     SETTING("flush.messages", NULL, "1", LONG, .least = 1),
     SETTING("flush.ms", NULL, "0", LONG),
@@ -49,25 +49,25 @@ const struct kafka_setting kafka_settings[] = {
     SETTING("leader.replication.throttled.replicas", NULL, "", LIST),
     SETTING("local.retention.bytes", NULL, "-2", LONG, .least = -2),
     SETTING("local.retention.ms", NULL, "-2", LONG, .least = -2),
-    SETTING(ERASURE, NULL, UNLIMITED, LONG, .least = 1, .since_8 = true),
-    SETTING(PLAIN, NULL, "2147483639", INT, .least = 1, .most = 2147483639, .since_8 = true),
+    SETTING(ERASURE, NULL, UNLIMITED, LONG, .least = 1),
+    SETTING(PLAIN, NULL, "2147483639", INT, .least = 1, .most = 2147483639),
     SETTING(MESSAGE, "message.max.bytes", "1048588", INT),
     SETTING("message.downconversion.enable", NULL, "false", BOOLEAN),
     SETTING("message.format.version", NULL, "3.0-IV1", STRING),
-    SETTING(AFTER, "log.message.timestamp.after.max.ms", "3600000", LONG, .since_8 = true),
-    SETTING(BEFORE, NULL, UNLIMITED, LONG, .since_8 = true),
-    SETTING(APART, NULL, UNLIMITED, LONG, .since_8 = true),
+    SETTING(AFTER, "log.message.timestamp.after.max.ms", "3600000", LONG),
+    SETTING(BEFORE, NULL, UNLIMITED, LONG),
+    SETTING(APART, NULL, UNLIMITED, LONG),
     SETTING(TIMESTAMP, "log.message.timestamp.type", "CreateTime", STRING,
             .choices = "CreateTime, LogAppendTime"),
     SETTING("min.cleanable.dirty.ratio", NULL, "0.5", DOUBLE),
     SETTING("min.compaction.lag.ms", NULL, "0", LONG),
     SETTING("min.insync.replicas", "min.insync.replicas", "2", INT, .least = 1),
     SETTING("preallocate", NULL, "false", BOOLEAN),
-    SETTING("remote.copy.lag.bytes", NULL, "-1", LONG, .least = -1, .since_8 = true),
-    SETTING("remote.copy.lag.ms", NULL, "0", LONG, .least = -1, .since_8 = true),
-    SETTING("remote.log.copy.disable", NULL, "false", BOOLEAN, .since_8 = true),
-    SETTING("remote.log.delete.on.disable", NULL, "false", BOOLEAN, .since_8 = true),
-    SETTING("remote.storage.enable", NULL, "false", BOOLEAN, .since_8 = true),
+    SETTING("remote.copy.lag.bytes", NULL, "-1", LONG, .least = -1),
+    SETTING("remote.copy.lag.ms", NULL, "0", LONG, .least = -1),
+    SETTING("remote.log.copy.disable", NULL, "false", BOOLEAN),
+    SETTING("remote.log.delete.on.disable", NULL, "false", BOOLEAN),
+    SETTING("remote.storage.enable", NULL, "false", BOOLEAN),
     SETTING(BY_SIZE, "log.retention.bytes", "-1", LONG, .least = INT64_MIN),
     SETTING(BY_TIME, "log.retention.ms", "604800000", LONG, .least = -1),
     SETTING("segment.bytes", "log.segment.bytes", "1073741824", INT, .least = 14),
@@ -194,20 +194,6 @@ enum status kafka_change_check(const Weir__KafkaChange *change, struct error *er
         }
     }
     return STATUS_OK;
-}
-
-const char *kafka_change_find_new(const Weir__KafkaChange *change)
-{
-    for (size_t i = 0; i < change->n_set; i++) {
-        const char *name = change->set[i]->name, *value = change->set[i]->value;
-        const struct kafka_setting *setting = kafka_setting_find(bytes_of_string(name));
-        if ((setting != NULL && setting->since_8 && strcasecmp(value, setting->fallback) != 0) ||
-            (strcmp(name, MESSAGE) == 0 && number_of(value) > (int64_t)10 * MIB) ||
-            (strcmp(name, POLICY) == 0 && value[0] == '\0')) {
-            return name;
-        }
-    }
-    return NULL;
 }
 
 /* ---- effects ---- */

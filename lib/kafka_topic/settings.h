@@ -34,7 +34,6 @@ struct kafka_setting {
     enum kafka_setting_type type;
     int64_t least, most; /* of a number; a `most` of 0 is that of its type */
     const char *choices; /* of a string, or of a list's items: "a, b"; NULL: any */
-    bool since_8;        /* before version 8 of the commands, it cannot differ from its default */
 };
 
 /* In the order of their names. */
@@ -56,8 +55,6 @@ NODISCARD enum status kafka_change_check(const Weir__KafkaChange *change, struct
 NODISCARD enum status kafka_change_check_erasure(const Weir__StreamAttributes *stream,
                                                  const Weir__KafkaChange *change,
                                                  struct error *error);
-/* The name of a setting whose new value needs version 8 of the commands; NULL: there is none. */
-const char *kafka_change_find_new(const Weir__KafkaChange *change);
 
 /* What a topic demands of the records that Kafka's producers send. */
 struct kafka_admission {

@@ -14,11 +14,6 @@ static bool key_begins_with(struct bytes text, const char *prefix)
     return text.size > strlen(prefix) && memcmp(text.data, prefix, strlen(prefix)) == 0;
 }
 
-bool record_key_may_be_substitute(struct bytes text)
-{
-    return key_begins_with(text, "base64:") || key_begins_with(text, "sha256:");
-}
-
 /* The bytes behind "base64:", in `room`. Empty: the text has another form. */
 static struct bytes decode_substitute(struct bytes text, uint8_t room[SUBSTITUTE_BYTES_MAX])
 {

@@ -40,8 +40,6 @@ NODISCARD enum status record_key_read(struct record_key key, struct key_column *
 /* Writes the change (change.h) that deletes the row with those values. */
 void record_key_write_deletion(const struct key_column *columns, size_t count, struct json *out);
 
-/* Whether the text looks like what kafka_record_convert() makes of a key that is binary or too long.
- * Outside of a topic it may be an ordinary key, such as an image's digest. */
-bool record_key_may_be_substitute(struct bytes text);
-/* The same, but only for "base64:" and bytes that are not UTF-8, which is hardly an ordinary key. */
+/* Whether the text is what kafka_record_convert() makes of a binary key: "base64:" and bytes that are
+ * not UTF-8, which is hardly an ordinary key. */
 bool record_key_is_encoded_binary(struct bytes text);

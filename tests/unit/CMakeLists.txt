@@ -79,7 +79,7 @@ weir_test_needs(controller/core/election/memory WRAP realloc calloc)
 weir_test_needs(controller/raft LINK controller_raft PkgConfig::UV PkgConfig::OPENSSL SOURCES ${certificates})
 weir_test_needs(controller/gateway/rights_rows ALONE LINK iam_rights SOURCES controller/gateway/rights_rows.c)
 weir_test_needs(controller/rpc SOURCES ${certificates} support/simulated_clock.c)
-weir_test_needs(controller/rpc/clock WRAP net_wall_ms net_timer_start command_is_held_back)
+weir_test_needs(controller/rpc/clock WRAP net_wall_ms net_timer_start)
 weir_test_needs(controller/rpc/refused WRAP pipeline_submit)
 # The Raft node is the test's own.
 weir_test_needs(controller/context/pipeline ALONE LINK controller_state_command

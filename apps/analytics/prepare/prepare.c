@@ -140,17 +140,6 @@ enum weir_status fetch_worker_rules(const struct preparation *p, uint32_t *out,
     return status == WEIR_DENIED ? WEIR_OK : status;
 }
 
-/* Sets p->may_read_keys. Workers of 1.2 do not run an application that reads keys. */
-static enum weir_status fetch_may_read_keys(struct preparation *p, struct weir_error *error)
-{
-    plan_keep_text_keys(p->plan, false);
-    p->may_read_keys = false;
-    return (plan_reads_keys(p->plan) || p->plan->uses_topics) &&
-                   p->worker_rules >= DEFINITION_REVISION
-               ? admin_has_version_8(p->client, p->timeout_ms, &p->may_read_keys, error)
-               : WEIR_OK;
-}
-
 /* What the worker would wait for. A rejection is better, since the old version then keeps running.
  * False: out of memory. */
 static bool foresee_repeats(struct handover_update update, struct transition transition,
@@ -455,7 +444,8 @@ enum weir_status definition_prepare(const struct preparation *p, struct definiti
                                  : count_pairs(p, &pairs, error);
     struct preparation complete = *p;
     status = status == WEIR_OK ? fetch_worker_rules(p, &complete.worker_rules, error) : status;
-    status = status == WEIR_OK ? fetch_may_read_keys(&complete, error) : status;
+    plan_keep_text_keys(p->plan, false);
+complete.may_read_keys = (plan_reads_keys(plan) || plan->uses_topics) && complete.worker_rules >= DEFINITION_REVISION;
     status = status == WEIR_OK ? choose_registry(p, body, error) : status;
     const bool has_keys = plan_reads_keys(plan);
     if (status != WEIR_OK) {

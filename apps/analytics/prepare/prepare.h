@@ -21,7 +21,7 @@ struct preparation {
     int64_t now_ms;   /* the cluster's time */
     bool is_upgrade;  /* the user asks for the newest rules */
     bool
-        may_read_keys; /* definition_prepare() sets it: the cluster knows definition_body.reads_keys */
+        may_read_keys; /* definition_prepare() sets it: the workers know definition_body.reads_keys */
     uint32_t worker_rules; /* callers leave it 0: definition_prepare() fetches it */
 };
 

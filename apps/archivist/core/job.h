@@ -27,7 +27,6 @@ struct archive_view {
     bool has_siblings;     /* the store has lines that are neither this cluster's nor old ones */
     bool defers_repair;    /* archive_advance() leaves damage to a later job */
     uint64_t packed_end;   /* how far this worker had uploaded a RESTORING shard; 0: not known */
-    bool has_version_8;    /* the cluster may write what release 1.2 cannot read */
     uint64_t cut_ms;       /* the newest cut in the store; 0: none is known */
     const struct archive_cut *restored_cuts; /* the newest first; borrowed */
     size_t restored_cut_count;

@@ -136,7 +136,6 @@ struct archive_head {
     struct archive_tip tip;
     struct archive_node levels[ARCHIVE_LEVELS];
     struct buf producers; /* batch headers, oldest first; before them, the newest FLOOR's */
-    bool notes_unnamed;   /* not stored: producers without a name count too, for A83 */
 };
 
 /* Encoders append, and fail only with NO_MEMORY. Decoders return CORRUPT, UNSUPPORTED for a newer

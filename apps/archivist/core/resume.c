@@ -202,7 +202,7 @@ enum status resume_shard(struct archive_job *job, struct bytes producers)
     const struct archive_view *view = &job->view;
     struct archive_change change = {.kind = ARCHIVE_RESUME,
                                     .generation = view->generation,
-                                    .has_siblings = view->has_siblings && view->has_version_8};
+                                    .has_siblings = view->has_siblings };
     AUTO(buf_release) struct buf readable = {0};
     enum status status = keep_readable(job, producers, &readable);
     if (status == STATUS_OK && view->next_key != 0) {

@@ -137,7 +137,7 @@ static size_t find_sources(const struct archive_shelf *shelf, size_t *out_first)
 enum status archive_shelf_join(struct archive_job *job, struct archive_shelf *shelf)
 {
     shelf_follow(shelf, job->view.line);
-    size_t first = 0, count = job->view.has_version_8 ? find_sources(shelf, &first) : 0;
+    size_t first = 0, count = find_sources(shelf, &first);
     if (count == 0) {
         return STATUS_OK;
     }

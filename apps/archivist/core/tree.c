@@ -16,7 +16,6 @@ enum status tree_open(struct archive_job *job, const struct archive_object *head
     }
     tree->job = job;
     tree->is_cached = is_cached;
-    tree->head.notes_unnamed = job->view.has_version_8;
     tree->damage = (struct archive_range){ARCHIVE_DAMAGED, job->row.first.offset, head->end};
     if (head->line == 0) {
         return STATUS_OK;

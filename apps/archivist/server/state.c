@@ -34,7 +34,7 @@ struct saver {
 
 struct copy {
     struct saver *saver;
-    ZSTD_CCtx *compressor; /* NULL: the body is plain */
+    ZSTD_CCtx *compressor;
     struct buf body;
     uint64_t index;
     uint64_t before_ms, flush_ms; /* cluster time: of its name, and of the records that it needs */
@@ -70,8 +70,7 @@ static bool append(const void *data, size_t size, void *context)
 {
     struct copy *copy = context;
     return !worker_is_stopping(copy->saver->worker) &&
-           (copy->compressor != NULL ? compress_into(copy, bytes_of(data, size), ZSTD_e_continue)
-                                     : buf_append(&copy->body, data, size) == STATUS_OK);
+           compress_into(copy, bytes_of(data, size), ZSTD_e_continue);
 }
 
 static bool is_in_charge(const struct saver *s)
@@ -102,18 +101,15 @@ static enum status take_copy(struct saver *s, struct copy *out)
     }
     copy_release(out);
     *out = (struct copy){.saver = s, .before_ms = worker->view.now_ms};
-    if (worker->view.has_version_8) {
-        out->compressor = ZSTD_createCCtx();
+    out->compressor = ZSTD_createCCtx();
         if (out->compressor == NULL) {
             return error_set(&s->job.error, STATUS_NO_MEMORY, "out of memory");
         }
         (void)ZSTD_CCtx_setParameter(out->compressor, ZSTD_c_compressionLevel, COMPRESSION_LEVEL);
-    }
-    worker_unlock(worker);
+worker_unlock(worker);
     enum weir_status status =
         admin_backup(worker->client, append, awaits_copy, out, CALL_MS, &backup, &why);
-    if (status == WEIR_OK && out->compressor != NULL &&
-        !compress_into(out, (struct bytes){0}, ZSTD_e_end)) {
+    if (status == WEIR_OK && !compress_into(out, (struct bytes){0}, ZSTD_e_end)) {
         status = handle_error(&why, STATUS_NO_MEMORY, "out of memory");
     }
     worker_lock(worker);

@@ -14,7 +14,6 @@
 #include "lib/archive/local.h"
 #include "lib/archive/wire.h"
 #include "proto/schema/archive_rules.h"
-#include "proto/schema/command_version.h"
 
 enum {
     SYNC_MS = 250,
@@ -257,7 +256,6 @@ static void take_cuts(struct worker *worker, const Weir__ArchiveSettings *in,
                       const Weir__ArchiveSyncReply *reply)
 {
     struct archive_view *view = &worker->view;
-    view->has_version_8 = reply->command_version >= COMMAND_VERSION_8;
     worker->writes_cuts = in->covers_all;
     worker->site.may_lack_claims = reply->settings != NULL && !archive_needs_claims(in);
     bool holds = in->line == view->line && view->cut_ms <= reply->time_ms;
@@ -510,9 +508,9 @@ void sync_run(struct lane *lane)
         sync_once(&s);
         worker_lock(worker);
         bool has_archive = worker->view.line != 0;
-        bool has_sites = worker->view.has_version_8;
+        bool has_synced = worker->view.now_ms != 0;
         worker_unlock(worker);
-        if (has_sites && worker->standby == NULL) {
+        if (has_synced && worker->standby == NULL) {
             worker->standby = lane_start(worker, standby_run);
         }
         if (has_archive) {

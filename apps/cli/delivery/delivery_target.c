@@ -338,19 +338,6 @@ static int check_catalog(struct program *program, const struct target *catalog,
     return code;
 }
 
-/* Controllers hold back a type of target that is newer than the cluster. Those of 1.2 cannot: they store
- * whatever an administrator defines. They are the ones that do not know UPGRADE_STATUS. */
-static bool controller_is_too_old(const struct program *program, const struct target *target)
-{
-    AUTO(arena_release) struct arena arena = {0};
-    Weir__Empty request = WEIR__EMPTY__INIT;
-    struct admin_read read = {RPC_UPGRADE_STATUS, &request.base, &weir__upgrade_status__descriptor,
-                              &arena, NULL};
-    return target_traits(target)->command_version != 0 &&
-           admin_read(program->client, &read, program->timeout_ms, &(struct weir_error){0}) ==
-               WEIR_UNSUPPORTED;
-}
-
 static int define(struct program *program, const char *name, enum weir_define what)
 {
     static struct target target;
@@ -358,11 +345,6 @@ static int define(struct program *program, const char *name, enum weir_define wh
     memset(&target, 0, sizeof(target));
     if (take_target(program, &target, &why) != STATUS_OK) {
         return program_fail(program, WEIR_INVALID, "%s", why.text);
-    }
-    if (controller_is_too_old(program, &target)) {
-        return program_fail(program, WEIR_UNSUPPORTED,
-                            "a --%s target waits for the upgrade of this cluster to be finished",
-                            target_type_words[target.type]);
     }
     int kept = what == WEIR_DEFINE_UPDATE ? keep_protections(program, name, &target) : EXIT_CODE_OK;
     if (kept == EXIT_CODE_OK && target.store[0] != '\0') {

@@ -34,8 +34,6 @@ static const struct config_key keys[] = {
         "networks of proxies that may use plain HTTP and set X-Forwarded-For"),
     KEY("api-endpoint", CONFIG_STRING, api_endpoint, "",
         "URL of the cluster's AWS APIs, for the examples that pages show"),
-    KEY("api-ca-file", CONFIG_STRING, api_ca_file, "",
-        "obsolete: the console does not connect to api-endpoint"),
     KEY("oidc-issuer", CONFIG_STRING, oidc_issuer, "",
         "URL of the OpenID Connect provider at which people sign in; empty: only access keys"),
     KEY("oidc-client-id", CONFIG_STRING, oidc_client_id, "",

@@ -69,7 +69,6 @@ struct worker {
     struct list places;           /* struct place; `lock` */
     atomic_ullong places_changed; /* rises when a target is another one: what waits tries again */
     struct list redrives;         /* that were asked for; reconcile.c's */
-    struct list past_redrives;    /* that still look for late uploads; reconcile.c's */
     struct waiting *waiting;      /* `lock`: of all deliveries, for the metrics */
     size_t waiting_count;
     struct worker_watch watch;

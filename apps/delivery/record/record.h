@@ -22,7 +22,7 @@ struct source_record {
     struct bytes data;
     struct bytes partition_key; /* as it was put, for a function's event */
     struct record_key key;      /* for tombstones and metadata columns */
-    /* NULL: the broker is of release 1.2, or the item has an origin (origin.h) already. */
+    /* NULL: the item has an origin (origin.h) already. */
     const struct weir_record_details *details;
     /* Zeroed, unless context/decode.h has found a registry's header. */
     struct record_decoded {

@@ -88,9 +88,6 @@ static enum status look_up_source(struct redrive *r, struct plan *plan, struct e
 
 enum status redrive_look_up_leftovers(struct redrive *r, struct plan *plan, struct error *error)
 {
-    if (atomic_load(&r->is_watching)) {
-        return STATUS_OK; /* a late search is for finished objects, and has no evaluator */
-    }
     enum status status = STATUS_OK;
     for (size_t i = 0; i < r->count && status == STATUS_OK && !atomic_load(&r->stop); i++) {
         struct error_object *source = &r->objects[i];

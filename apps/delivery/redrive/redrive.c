@@ -16,8 +16,6 @@
 #include "lib/delivery/name/name.h"
 
 enum {
-    LATE_FIRST_MS = 15000,
-    LATE_LAST_MS = 15 * 60000, /* S3 rejects a request whose signature is older */
 };
 
 void redrive_say(struct redrive *r, const char *trouble, bool done)
@@ -405,18 +403,12 @@ void redrive_work(struct redrive *r)
     } else {
         bool good = redrive_all(r) && !r->met_damage;
         (void)pthread_mutex_lock(&r->lock);
-        atomic_store(&r->is_watching, beside && r->report.objects > 0 && r->may_follow_1_0);
         r->report.done = true;
         r->report.trouble[0] = good ? '\0' : r->report.trouble[0];
         (void)pthread_mutex_unlock(&r->lock);
     }
     evaluator_free(r->evaluator);
     r->evaluator = NULL;
-    if (atomic_load(&r->is_watching)) {
-        redrive_report_late_leftovers(r, LATE_FIRST_MS);
-        redrive_report_late_leftovers(r, LATE_LAST_MS);
-        atomic_store(&r->is_watching, false);
-    }
     for (size_t i = 0; i < r->count; i++) {
         buf_release(&r->objects[i].markers);
     }

@@ -31,14 +31,14 @@ void errors_release(struct errors *errors);
 NODISCARD enum status errors_read(struct bytes text, struct errors *out);
 
 struct redrive {
-    struct list node; /* worker.redrives or past_redrives */
+    struct list node; /* worker.redrives */
     struct worker *worker;
     pthread_t thread;
     uint64_t definition; /* that asked for it */
     char name[SPEC_NAME_BYTES];
     uint64_t since_ms;               /* Unix; 0: all */
     char since[TIME_TEXT_BYTES + 1]; /* the same as names have it */
-    atomic_bool stop, is_watching;
+    atomic_bool stop;
     struct plan *plan, *old_plan; /* the newest, and that of the last error object; or NULL */
     struct sink *sink;
     struct evaluator *evaluator;
@@ -50,7 +50,6 @@ struct redrive {
     size_t count, capacity;
     struct leftovers leftovers;
     uint32_t first_version; /* of the error objects */
-    bool may_follow_1_0;    /* one of them may be old, and a version since then has a function */
     struct error doubt;     /* why there may be further leftovers */
     struct error gap;       /* why an earlier version without a function may have left more */
     bool needs_markers; /* such a version has a table or another target, which no search covers */
@@ -93,4 +92,3 @@ NODISCARD enum status redrive_look_up_leftovers(struct redrive *r, struct plan *
 void redrive_count_repeats(struct redrive *r, struct error_object *source, const char *cause);
 void redrive_search_leftovers(struct redrive *r);
 void redrive_report_leftovers(struct redrive *r, struct error_object *source);
-void redrive_report_late_leftovers(struct redrive *r, uint64_t after_ms);

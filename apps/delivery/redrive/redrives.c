@@ -53,9 +53,6 @@ void redrives_end(struct worker *worker)
     LIST_FOR_EACH_SAFE (node, &worker->redrives) {
         end(CONTAINER_OF(node, struct redrive, node));
     }
-    LIST_FOR_EACH_SAFE (node, &worker->past_redrives) {
-        end(CONTAINER_OF(node, struct redrive, node));
-    }
 }
 
 static void begin(struct worker *worker, const struct weir_definition *row,
@@ -88,32 +85,6 @@ static bool is_begun(const struct worker *worker, uint64_t definition)
     return false;
 }
 
-bool redrives_look(struct worker *worker)
-{
-    struct weir_definitions *list = worker_list(worker->client, SPEC_REDRIVE_KIND, true);
-    if (list == NULL) {
-        return false;
-    }
-    LIST_FOR_EACH_SAFE (node, &worker->redrives) {
-        struct redrive *r = CONTAINER_OF(node, struct redrive, node);
-        if (!definitions_have(list, r->definition)) {
-            list_remove(node);
-            list_push(&worker->past_redrives, node);
-        }
-    }
-    redrives_check_past(worker);
-    for (size_t i = 0; i < list->count; i++) {
-        const struct weir_definition *row = &list->definitions[i];
-        struct redrive_order order;
-        if (redrive_order_parse(bytes_of(row->body, row->body_size), &order) == STATUS_OK &&
-            strcmp(order.worker, worker->process->id) == 0 && !is_begun(worker, row->id)) {
-            begin(worker, row, &order);
-        }
-    }
-    weir_definitions_free(list);
-    return true;
-}
-
 /* The redrive's own report ends with its command, and health does not read it. */
 static void warn_of_repeats(struct redrive *r)
 {
@@ -132,6 +103,31 @@ static void warn_of_repeats(struct redrive *r)
     }
 }
 
+bool redrives_look(struct worker *worker)
+{
+    struct weir_definitions *list = worker_list(worker->client, SPEC_REDRIVE_KIND, true);
+    if (list == NULL) {
+        return false;
+    }
+    LIST_FOR_EACH_SAFE (node, &worker->redrives) {
+        struct redrive *r = CONTAINER_OF(node, struct redrive, node);
+        if (!definitions_have(list, r->definition)) {
+            warn_of_repeats(r);
+end(r);
+        }
+    }
+    for (size_t i = 0; i < list->count; i++) {
+        const struct weir_definition *row = &list->definitions[i];
+        struct redrive_order order;
+        if (redrive_order_parse(bytes_of(row->body, row->body_size), &order) == STATUS_OK &&
+            strcmp(order.worker, worker->process->id) == 0 && !is_begun(worker, row->id)) {
+            begin(worker, row, &order);
+        }
+    }
+    weir_definitions_free(list);
+    return true;
+}
+
 uint64_t redrive_report(struct list *node, struct json *out)
 {
     struct redrive *r = CONTAINER_OF(node, struct redrive, node);
@@ -141,16 +137,4 @@ uint64_t redrive_report(struct list *node, struct json *out)
     redrive_report_write(&report, out);
     warn_of_repeats(r);
     return r->definition;
-}
-
-void redrives_check_past(struct worker *worker)
-{
-    LIST_FOR_EACH_SAFE (node, &worker->past_redrives) {
-        struct redrive *r = CONTAINER_OF(node, struct redrive, node);
-        bool is_watching = atomic_load(&r->is_watching);
-        warn_of_repeats(r);
-        if (!is_watching) {
-            end(r);
-        }
-    }
 }

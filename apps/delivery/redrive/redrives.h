@@ -9,6 +9,4 @@ bool redrives_look(struct worker *worker);
 /* Of one of worker.redrives; returns the id of the definition that asked for it. Possible repeats also
  * become a warning of its delivery. */
 uint64_t redrive_report(struct list *node, struct json *out);
-/* The same warning for worker.past_redrives. Frees those that have ended. */
-void redrives_check_past(struct worker *worker);
 void redrives_end(struct worker *worker);

@@ -3,15 +3,11 @@
 #include <string.h>
 
 #include "apps/delivery/redrive/redrive.h"
-#include "base/clock.h"
 #include "base/trace.h"
 
 #define GAP_TEXT "cannot tell whether a redrive began before an update: "
 
-enum {
-    SEARCH_KEYS = 10000,
-    SEARCH_KEYS_AFTER_1_0 = 1000000,
-};
+enum { SEARCH_KEYS = 10000 };
 
 void redrive_count_repeats(struct redrive *r, struct error_object *source, const char *cause)
 {
@@ -36,11 +32,6 @@ static void search_version(struct redrive *r, struct plan *plan, bool has_old_er
     bool has_function = spec->function[0] != '\0';
     if (!has_function && plan == r->plan) {
         return; /* this redrive writes the same objects */
-    }
-    if (has_function && has_old_errors && !r->may_follow_1_0) {
-        r->may_follow_1_0 = true;
-        r->leftovers.keys_left[WINDOW_DATA] = r->leftovers.keys_left[WINDOW_ERRORS] =
-            SEARCH_KEYS_AFTER_1_0;
     }
     struct error doubt = {0};
     for (int part = r->is_beside_data ? WINDOW_DATA : WINDOW_ERRORS; part <= WINDOW_ERRORS;
@@ -72,7 +63,7 @@ static void search_version(struct redrive *r, struct plan *plan, bool has_old_er
     } else if (!has_function && r->is_beside_data && doubt.status != STATUS_OK) {
         note_gap(r, doubt.text);
     }
-    if (cause[0] != '\0' && r->may_follow_1_0 && r->doubt.text[0] == '\0') {
+    if (cause[0] != '\0' && has_function && has_old_errors && r->doubt.text[0] == '\0') {
         (void)error_set(&r->doubt, STATUS_UNCERTAIN, "cannot tell whether 1.0 began a redrive: %s",
                         cause);
     }
@@ -88,7 +79,6 @@ void redrive_search_leftovers(struct redrive *r)
     if (r->leftovers.second_count == 0) {
         return;
     }
-    r->may_follow_1_0 = false;
     r->leftovers.keys_left[WINDOW_DATA] = r->leftovers.keys_left[WINDOW_ERRORS] = SEARCH_KEYS;
     search_version(r, r->plan, has_old_errors);
     for (uint32_t version = r->plan->version;
@@ -135,21 +125,5 @@ void redrive_report_leftovers(struct redrive *r, struct error_object *source)
               r->name, leftover->key, source->key);
         redrive_count_repeats(r, source, cause.text);
         leftover->is_settled = true;
-    }
-}
-
-/* Nothing fences an upload of release 1.0, or shows that one is under way. */
-void redrive_report_late_leftovers(struct redrive *r, uint64_t after_ms)
-{
-    for (uint64_t past = 0; past < after_ms && !atomic_load(&r->stop); past += WORKER_POLL_MS) {
-        clock_sleep_ms(WORKER_POLL_MS);
-    }
-    if (!atomic_load(&r->stop)) {
-        redrive_search_leftovers(r);
-    }
-    for (size_t i = 0; i < r->count && !atomic_load(&r->stop); i++) {
-        if (r->objects[i].is_done) {
-            redrive_report_leftovers(r, &r->objects[i]);
-        }
     }
 }

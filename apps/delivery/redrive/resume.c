@@ -312,7 +312,6 @@ static enum ending deliver_under(struct redrive *r, struct plan *plan, struct er
                          .plan = plan,
                          .bundle = &bundle,
                          .function = has_function ? WINDOW_ANY_RESULTS : WINDOW_NO_FUNCTION,
-                         .leftovers = &r->leftovers,
                          .lock = PTHREAD_MUTEX_INITIALIZER};
     char key[MARKER_KEY_BYTES];
     write_marker_key(r, source, plan->version, key);

@@ -353,23 +353,6 @@ static bool is_full_when_unpacked(const struct lane *lane)
             lane->open.data_bytes >= lane->window.limits.bytes);
 }
 
-/* A broker of release 1.2 sends no details, and only a substitute for a key that is binary or long.
- * In a stream that is no Kafka topic, "sha256:..." is a key like any other, such as an image's digest. */
-static bool is_tombstone_without_key(const struct lane *lane, const struct weir_read_record *record)
-{
-    if (!record_key_may_be_substitute(bytes_of(record->key, record->key_size)) ||
-        !tombstone_applies(&lane->open_plan->spec, bytes_of(record->data, record->data_size))) {
-        return false;
-    }
-    struct weir_stream_settings *source = NULL;
-    bool is_topic =
-        weir_stream_settings_cached(lane->delivery->worker->client, weir_lease_stream(lane->lease),
-                                    WORKER_CALL_MS, &source, &(struct weir_error){0}) == WEIR_OK &&
-        weir_stream_settings_kafka(source) != WEIR_KAFKA_OFF;
-    weir_stream_settings_free(source);
-    return is_topic;
-}
-
 /* Called with the lock, which window_step() was called with, too: the window's version is the plan's.
  */
 static void add_record(struct lane *lane, const struct weir_read_record *record,
@@ -393,14 +376,8 @@ static void add_record(struct lane *lane, const struct weir_read_record *record,
                               .arrival_ms = record->position.arrival_ms,
                               .sub_sequence = record->sub_sequence};
     const struct plan *plan = lane->open_plan;
-    source.key.is_substitute = source.details == NULL && is_tombstone_without_key(lane, record);
     enum status status =
-        source.details == NULL && spec_uses_details(&plan->spec)
-            ? record_fail(source.data, &item, DETAILS_ERROR,
-                          "A broker of release 1.2 has sent the record without its details. Finish "
-                          "the upgrade, and rewind the delivery",
-                          NULL, &lane->open)
-            : record_add(&plan->spec, &plan->columns, &source, &item, &lane->open);
+        record_add(&plan->spec, &plan->columns, &source, &item, &lane->open);
     /* Another worker, or the next life of this one, begins at the checkpoint again. */
     CHECK(status == STATUS_OK);
     if (lane->open.bytes > before) {

@@ -149,7 +149,6 @@ void deliveries_init(struct worker *worker, struct worker_process *process, uint
     list_init(&worker->all);
     list_init(&worker->places);
     list_init(&worker->redrives);
-    list_init(&worker->past_redrives);
 }
 
 void deliveries_reconcile(void *context)

@@ -35,7 +35,6 @@ void deliveries_report(struct worker *worker, uint64_t now_ms)
     }
     worker->reported_ms = now_ms;
     publish_waiting(worker, now_ms);
-    redrives_check_past(worker);
     worker_report(&worker->watch, MEMBERS_DEFINITION, bytes_of_string(worker->process->id));
     LIST_FOR_EACH (node, &worker->redrives) {
         AUTO(json_release) struct json text = {0};

@@ -1,4 +1,4 @@
-/* For an earlier attempt whose results are not stored, such as one of release 1.0.
+/* For an earlier attempt whose results are not stored.
  *
  * An object's name has the arrival time of the first record that the function has accepted, which may be
  * another in a repetition. The UUID after that time stays the same, so a listing finds the object. */
@@ -6,12 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "apps/delivery/transfer/leftovers.h"
 #include "apps/delivery/transfer/transfer.h"
 #include "base/array.h"
 #include "base/cleanup.h"
 #include "base/trace.h"
-#include "lib/gzip/gzip.h"
 
 struct name_search {
     const struct sending *sending;
@@ -129,80 +127,8 @@ static enum status search_directory(struct name_search *search, const struct tar
     return objects_each(sink_objects(s->sink), target, &listing, error);
 }
 
-static enum status read_earlier_object(struct sink *sink, const struct target *target,
-                                       const struct object *object, struct buf *out,
-                                       struct error *error)
-{
-    enum status status = objects_get(sink_objects(sink), target, object, out, error);
-    return status != STATUS_OK && objects_lacks(sink_objects(sink), target, object)
-               ? STATUS_NOT_FOUND
-               : status;
-}
-
-/* False: out of memory. */
-static bool note_leftover(struct transfer *t, struct bytes key, bool is_kept)
-{
-    (void)pthread_mutex_lock(&t->lock);
-    struct leftover *leftover = leftovers_add(t->leftovers, t->parcel.origin.shard, key);
-    if (leftover != NULL) {
-        leftover->is_stored = true;
-        leftover->is_settled = is_kept;
-    }
-    (void)pthread_mutex_unlock(&t->lock);
-    return leftover != NULL;
-}
-
-/* Release 1.0 compressed the same records to other bytes. Of the formats, only gzip is unpacked. */
-static bool has_same_contents(const struct spec *spec, struct bytes stored, struct bytes body)
-{
-    AUTO(buf_release) struct buf theirs = {0};
-    AUTO(buf_release) struct buf ours = {0};
-    return bytes_equal(stored, body) ||
-           (spec->format == FORMAT_GZIP && gzip_unpack(body, UINT32_MAX, &ours) == STATUS_OK &&
-            gzip_unpack(stored, ours.size, &theirs) == STATUS_OK &&
-            bytes_equal(buf_bytes(&theirs), buf_bytes(&ours)));
-}
-
-/* The names of release 1.0 do not say which records an object has, so the bodies are compared. */
-static enum status find_without_digest(const struct sending *s, const struct target *target,
-                                       struct group group, struct object object, struct buf *out,
-                                       struct error *error)
-{
-    AUTO(buf_release) struct buf stored = {0};
-    const struct parcel *parcel = &s->transfer->parcel;
-    group.has_digest = false;
-    enum status status = object_name(parcel->delivery, s->plan, &parcel->origin, &group, out);
-    if (status != STATUS_OK) {
-        return error_set(error, status, "%s", status_text(status));
-    }
-    const struct object old = {.bucket = object.bucket, .key = buf_bytes(out)};
-    status = read_earlier_object(s->sink, target, &old, &stored, error);
-    if (status == STATUS_OK &&
-        !has_same_contents(&s->plan->spec, buf_bytes(&stored), object.body)) {
-        status = error_set(error, STATUS_EXISTS, "an object of release 1.0 has other contents");
-    }
-    bool is_redrive = s->transfer->lane == NULL;
-    if (is_redrive && status == STATUS_OK &&
-        objects_get(sink_objects(s->sink), target, &object, &stored, error) == STATUS_OK) {
-        status = STATUS_EXISTS; /* an attempt in between may have used the new name */
-    }
-    if (is_redrive && (status == STATUS_OK || status == STATUS_EXISTS) &&
-        !note_leftover(s->transfer, old.key, status == STATUS_OK)) {
-        status = error_set(error, STATUS_NO_MEMORY, "out of memory");
-    }
-    if (status != STATUS_OK) {
-        out->size = 0;
-    }
-    if (status == STATUS_NOT_FOUND && s->transfer->function == WINDOW_OLD_RESULTS) {
-        return error_set(error, status, "a worker of release 1.0 left the batch unfinished");
-    }
-    /* A redrive also lists the leftovers, and reports them together. */
-    bool is_handled = is_redrive && (status == STATUS_EXISTS || status == STATUS_DENIED);
-    return status == STATUS_NOT_FOUND || is_handled ? STATUS_OK : status;
-}
-
 enum status find_earlier_object(const struct sending *s, const struct target *target,
-                                const struct group *group, struct object object, struct buf *out,
+                                const struct group *group, struct buf *out,
                                 struct error *error)
 {
     const struct transfer *t = s->transfer;
@@ -210,9 +136,7 @@ enum status find_earlier_object(const struct sending *s, const struct target *ta
         return STATUS_OK;
     }
     if (group->has_digest) {
-        return t->is_repeated || t->lane == NULL
-                   ? find_without_digest(s, target, *group, object, out, error)
-                   : STATUS_OK;
+        return t->function == WINDOW_OLD_RESULTS ? error_set(error, STATUS_NOT_FOUND, "a worker of release 1.0 left the batch unfinished") : STATUS_OK;
     }
     if (!t->is_repeated || s->plan->spec.function[0] == '\0' || group->error_type != NULL) {
         return STATUS_OK;

@@ -4,9 +4,7 @@
  * name_origin.shard (docs/decisions/0161-stored-results.md). One thread at a time.
  *
  * A redrive searches the current bucket, under the prefixes of each version since the errors. It lists
- * 10,000 names of data and of errors each. If release 1.0 may have stored the errors and a version since
- * then has a function, it lists 1,000,000, and again after 15 seconds and 15 minutes. An upload that
- * arrives later is not noticed. A search is incomplete, too, if names do not show the time and each
+ * 10,000 names of data and of errors each. A search is incomplete, too, if names do not show the time and each
  * partition key, if the target has changed, or if a table has partition keys. For a version without a
  * function, lookup.c then asks for each name that it would write. */
 #pragma once
@@ -23,7 +21,7 @@ struct leftover {
     uint64_t origin;
     uint32_t version; /* that has stored it, if a search has found it */
     bool is_stored;   /* else only its name is known */
-    bool is_settled;  /* reported, or it has what this redrive would store */
+    bool is_settled;  /* reported */
 };
 
 /* The owner sets the first three members, and zeroes the rest. */

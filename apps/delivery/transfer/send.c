@@ -151,7 +151,7 @@ static enum sent put_until_done(const struct sending *s, enum place_role role,
         struct error why = {0};
         enum status search =
             fits && earlier.size == 0
-                ? find_earlier_object(s, &place->target, group, object, &earlier, &why)
+                ? find_earlier_object(s, &place->target, group, &earlier, &why)
                 : STATUS_OK;
         if (status_is_retryable(search) || search == STATUS_CANCELLED) {
             place_drop(place);

@@ -80,7 +80,6 @@ struct transfer {
     atomic_bool is_refused;       /* the last failure will not pass by itself */
 
     pthread_mutex_t lock;
-    struct leftovers *leftovers;      /* `lock`: a redrive's, borrowed */
     char repeat_cause[TROUBLE_BYTES]; /* `lock`: of transfer_warn_of_repeats(); "": none */
     char trouble[TROUBLE_BYTES];      /* `lock`: why a function below has returned false */
     struct {                          /* `lock`: of the groups that are sent, under any plan */
@@ -159,13 +158,10 @@ struct object object_of(const struct sending *s, enum place_role role,
 
 /* ---- earlier.c ---- */
 
-/* Appends the name under which an earlier worker has stored the group's `object`, if a function's results
- * or an upgrade can have changed it. `out` stays empty if there is none. Blocks.
- * EXISTS: it has other contents, and must stay. NOT_FOUND: one of 1.0 may be elsewhere, or still arrive.
- * Other errors as objects_each() and objects_get(). */
-NODISCARD enum status find_earlier_object(const struct sending *s, const struct target *target,
-                                          const struct group *group, struct object object,
-                                          struct buf *out, struct error *error);
+/* Appends the name under which an earlier worker has stored the group, if a function's results can have
+ * changed it. `out` stays empty if there is none. Blocks.
+ * NOT_FOUND: release 1.0 began the window, and may have stored it. Other errors as objects_each(). */
+NODISCARD enum status find_earlier_object(const struct sending *s, const struct target *target, const struct group *group, struct buf *out, struct error *error);
 
 /* Reports that an earlier attempt may have stored some of the records too. */
 void transfer_warn_of_repeats(struct transfer *transfer, const char *why);

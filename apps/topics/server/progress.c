@@ -7,7 +7,6 @@
 
 #include "apps/topics/server/internal.h"
 #include "base/minmax.h"
-#include "proto/schema/command_version.h"
 
 #define ALL_RANKS (UINT64_C(1) << 32)
 
@@ -51,11 +50,8 @@ bool progress_covers(const struct pass *pass, struct match found)
 void progress_update(struct pass *pass, uint64_t checkpoint)
 {
     struct progress *progress = &pass->progress;
-    const struct route *metadata = cluster_metadata(pass->slice->topics->client->cluster);
-    bool may_keep =
-        metadata != NULL && route_settings(metadata)->command_version >= COMMAND_VERSION_7;
-    progress->is_kept = progress->is_kept && may_keep && checkpoint <= progress->offset;
-    if (!progress->is_kept && may_keep && pass->message != NULL &&
+    progress->is_kept = progress->is_kept  && checkpoint <= progress->offset;
+    if (!progress->is_kept  && pass->message != NULL &&
         pass->match_count >= LONG_MESSAGE_MATCHES) {
         *progress = (struct progress){.is_kept = true,
                                       .offset = pass->message->node.key,

@@ -6,7 +6,6 @@
 #include "base/minmax.h"
 #include "base/trace.h"
 #include "broker/cluster/controllers/internal.h"
-#include "proto/schema/command_version.h"
 
 enum { RECALL_AFTER_MS = 2000 };
 
@@ -113,24 +112,3 @@ bool controllers_can_decide(const struct controllers *c)
 }
 
 /* ---- our own ---- */
-
-bool addresses_are_missing(struct controllers *c)
-{
-    enum { FIRST_MS = 500, LONGEST_MS = 30000 };
-    const struct route *route = c->options.view.route;
-    const struct route_broker *row = route_broker(route, c->options.broker);
-    const char *ours = c->options.kafka_listeners;
-    uint64_t now_ms = net_now_ms(c->options.loop);
-    if (ours == NULL || row == NULL || strcmp(row->kafka_listeners, ours) == 0 ||
-        session_commands(c->active->session) < COMMAND_VERSION_7) {
-        c->missing_ms = c->resend_ms = 0;
-        return false;
-    }
-    if (now_ms < c->resend_ms) {
-        return false;
-    }
-    bool is_due = c->missing_ms != 0;
-    c->missing_ms = is_due ? c->missing_ms : now_ms;
-    c->resend_ms = now_ms + min_u64(FIRST_MS + now_ms - c->missing_ms, LONGEST_MS);
-    return is_due;
-}

@@ -103,9 +103,6 @@ static void on_timer(struct net_timer *timer)
     rights_fetch_look(&c->rights, c->active->session);
     queue_feed_poll(&c->queues);
     escrow_poll(&c->escrow);
-    if (c->asked == NULL && addresses_are_missing(c)) {
-        ask(c, c->active);
-    }
     if (c->watched == NULL) {
         watch(c);
     }

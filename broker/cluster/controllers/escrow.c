@@ -4,7 +4,6 @@
 #include "base/cleanup.h"
 #include "base/trace.h"
 #include "broker/cluster/controllers/internal.h"
-#include "proto/schema/command_version.h"
 
 enum {
     POLL_TIMEOUT_MS = 30000,
@@ -174,7 +173,7 @@ void escrow_poll(struct escrow *e)
     }
     /* A restore is offered all that has arrived. */
     bool is_due = settings->escrow_above != 0 ? e->unwritten_count == 0
-                                              : settings->command_version >= COMMAND_VERSION_5 &&
+                                              : 
                                                     e->unwritten_count < ESCROW_UNWRITTEN_MAX &&
                                                     net_now_ms(loop_of(e)) >= e->not_before_ms;
     if (session == NULL || e->polled != NULL || !is_due) {

@@ -36,7 +36,6 @@ struct controllers {
     struct session_request registration;
     uint32_t next;                  /* whom to ask next */
     uint64_t again_ms;              /* not before this time: the active one has told us to wait */
-    uint64_t missing_ms, resend_ms; /* of addresses_are_missing(): since when, and when next */
 
     struct session_request watch;
     struct controller *watched; /* where the watch runs */
@@ -65,9 +64,6 @@ NODISCARD enum status addresses_parse(struct controllers *c, const char *text, s
 void addresses_learn(struct controllers *c, const Weir__MetadataUpdate *update);
 /* Dials those of the last run, if none responds after a start. */
 void addresses_recall(struct controllers *c);
-/* Whether it is time to register again, because our row lacks our Kafka addresses: they are stored
- * only once all controllers are known to be new enough. There must be an active controller. */
-bool addresses_are_missing(struct controllers *c);
 
 /* clocks.c: asks all controllers what time it is, from now on; one that was just connected, now. */
 NODISCARD enum status clocks_start(struct controllers *c);

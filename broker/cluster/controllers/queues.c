@@ -8,7 +8,6 @@
 enum {
     POLL_TIMEOUT_MS = 30000, /* controllers reply much sooner, even without rows */
     SYNC_MS = 1000,
-    QUEUES_COMMAND = 4, /* the version of commands that has queues */
 };
 
 static struct catalog *catalog_of(const struct queue_feed *feed)
@@ -21,21 +20,12 @@ static uint64_t now_ms(const struct queue_feed *feed)
     return net_now_ms(feed->controllers->options.loop);
 }
 
-/* Some controller does not know GET_QUEUES, so there are no queues. */
-static bool is_before_queues(const struct queue_feed *feed)
-{
-    const struct route *route = feed->controllers->options.view.route;
-    const Weir__ClusterSettings *settings = route_settings(route);
-    return route_version(route) != 0 && !settings->has_queues &&
-           settings->command_version < QUEUES_COMMAND;
-}
-
 /* NULL: there is none to ask. */
 static struct session *session_of(const struct queue_feed *feed)
 {
     const struct controllers *c = feed->controllers;
     bool may_ask =
-        !c->closing && route_version(c->options.view.route) != 0 && !is_before_queues(feed);
+        !c->closing && route_version(c->options.view.route) != 0 ;
     return may_ask ? controllers_session(c) : NULL;
 }
 
@@ -87,7 +77,7 @@ static void probe(struct queue_feed *feed)
         session_call(session, RPC_GET_QUEUES, (struct session_payload){.body = &message.base},
                      SYNC_MS, &feed->probe, on_probe_reply) == STATUS_OK;
     if (!feed->is_probing) {
-        complete(&feed->probed, is_before_queues(feed));
+        complete(&feed->probed, false);
     }
 }
 
@@ -149,10 +139,6 @@ static void on_poll_reply(struct session_request *request, const struct session_
 void queue_feed_poll(struct queue_feed *feed)
 {
     struct session *session = session_of(feed);
-    if (is_before_queues(feed) && !catalog_is_loaded(catalog_of(feed))) {
-        const Weir__QueueRows none = WEIR__QUEUE_ROWS__INIT;
-        status_ignore(apply(feed, &none), "only a row can fail");
-    }
     if (session != NULL && !feed->is_polling) {
         Weir__GetQueues message = WEIR__GET_QUEUES__INIT;
         catalog_position(catalog_of(feed), &message);

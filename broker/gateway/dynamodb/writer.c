@@ -7,7 +7,6 @@
 
 #include "base/sha256.h"
 #include "broker/gateway/dynamodb/private.h"
-#include "proto/schema/command_version.h"
 
 enum {
     CALL_BYTES_MAX = 900 * 1024,
@@ -214,8 +213,7 @@ void writer_submit(struct call *c, Weir__TableWrite **writes, size_t count, bool
     p->message.n_writes = count;
     p->message.all_or_nothing = all_or_nothing;
     sign(p, token);
-    if (token.size > 0 &&
-        route_settings(c->r->options->route)->command_version >= COMMAND_VERSION_6) {
+    if (token.size > 0 ) {
         add_client_token(p, token);
     }
     p->bytes = weir__table_request__get_packed_size(&p->message);

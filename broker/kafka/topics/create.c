@@ -3,7 +3,6 @@
 #include "base/trace.h"
 #include "broker/kafka/topics/private.h"
 #include "broker/kafka/topics/topics.h"
-#include "proto/schema/command_version.h"
 
 enum { AUTOMATIC_MS = 5000, AUTOMATIC_MAX = 5 /* at a time, on one loop */ };
 
@@ -20,12 +19,6 @@ static const char *fault_of_name(const char *name)
         return "A topic's name has 1 to 128 characters of a-z A-Z 0-9 _ . -, and is not '.' or '..'.";
     }
     return stream_is_internal(name) ? "Names that begin with _weir_ are Weir's own." : NULL;
-}
-
-/* An older controller would make a stream that is no topic. */
-static bool controllers_know_topics(const struct kafka_request *r)
-{
-    return route_settings(r->kafka->broker->route)->command_version >= COMMAND_VERSION_7;
 }
 
 static void begin_call(struct kafka_request *r, Weir__CreateStream *call, const char *name,
@@ -120,10 +113,7 @@ static void prepare(struct kafka_request *r, struct change *change,
         return;
     }
     Weir__KafkaChange *settings = read_settings(r, change, in);
-    if (settings != NULL && !controllers_know_topics(r)) {
-        (void)change_report(r, change, KAFKA_POLICY_VIOLATION,
-                            "Topics need all servers upgraded: see weirctl upgrade check.");
-    } else if (settings != NULL) {
+    if (settings != NULL) {
         begin_call(r, &change->call.create, in->name, settings);
         change->call.create.shards = in->num_partitions == -1 ? r->kafka->options.default_partitions
                                                               : (uint32_t)in->num_partitions;
@@ -210,7 +200,7 @@ static void on_created(struct kafka_request *r, void *name, enum status status, 
 enum kafka_error kafka_topics_auto_create(struct kafka_request *r, const char *name)
 {
     const struct route_stream *stream = route_stream_by_name(r->kafka->broker->route, name);
-    if (!r->kafka->options.creates_topics || !controllers_know_topics(r) ||
+    if (!r->kafka->options.creates_topics || 
         (stream != NULL && stream->state != WEIR__STREAM_STATE__STREAM_DELETING)) {
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     }

@@ -4,7 +4,6 @@
 #include "base/minmax.h"
 #include "broker/kafka/topics/private.h"
 #include "proto/route/kafka_chain.h"
-#include "proto/schema/command_version.h"
 #include "proto/schema/locate.pb-c.h"
 
 enum {
@@ -153,9 +152,6 @@ static enum kafka_error add_purge(struct purges *all, const struct route_stream 
     struct kafka_request *r = all->request;
     if (route_partition(stream, asked->partition_index) == NULL) {
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-    }
-    if (route_settings(r->kafka->broker->route)->brokers_version < COMMAND_VERSION_8) {
-        return KAFKA_UNSUPPORTED_VERSION;
     }
     if (asked->offset < HIGH_WATERMARK) {
         return KAFKA_OFFSET_OUT_OF_RANGE;

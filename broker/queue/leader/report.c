@@ -6,7 +6,6 @@
 #include "base/minmax.h"
 #include "broker/queue/leader/internal.h"
 #include "lib/access/keys.h"
-#include "proto/schema/command_version.h"
 #include "proto/schema/queue_unread.h"
 
 enum {
@@ -128,12 +127,12 @@ static bool has_unknown_source(const struct leadership *l, const struct catalog_
     return false;
 }
 
-/* False: there is nothing left to read. It begins after the upgrade, when 1.0 moves no more. */
+/* False: there is nothing left to read. */
 static bool search_unknown_sources(struct leadership *l, const struct catalog_part *part)
 {
     const struct route *route = l->set->options.route;
     const struct route_stream *ledger = route_stream(route, (uint32_t)(part->ledger >> 32));
-    if (ledger == NULL || route_settings(route)->command_version < COMMAND_VERSION_6) {
+    if (ledger == NULL ) {
         return true;
     }
     bool is_reading = access_current_key(ledger->attributes)[0] != '\0' &&
@@ -162,7 +161,7 @@ static bool add_keys(struct report *r, const struct catalog_part *part,
     }
     uint32_t count = (uint32_t)min_u64(state->foreign_key_count - listed, KEYS_MAX - r->key_count);
     Weir__QueueLoads__Part *entry =
-        (has_news || count > 0) && route_settings(route)->command_version >= COMMAND_VERSION_5
+        has_news || count > 0
             ? entry_for(r, part->queue, part->id)
             : NULL;
     if (entry != NULL) {
@@ -248,10 +247,8 @@ static void add_empty_entrance(struct report *r, const struct catalog_part *part
     const Weir__TopicRow *topic =
         catalog_topic_get(r->leadership->set->options.catalog, part->row->topic);
     bool has_room = r->message->n_parts < PARTS_MAX / 2; /* the rest is for orders */
-    bool is_understood =
-        route_settings(r->leadership->set->options.route)->command_version >= COMMAND_VERSION_5;
     Weir__QueueLoads__Part *entry =
-        has_room && is_understood && topic != NULL && topic->deleted_ms != 0
+        has_room  && topic != NULL && topic->deleted_ms != 0
             ? entry_for(r, part->queue, part->id)
             : NULL;
     if (entry != NULL) {

@@ -7,7 +7,6 @@
 #include "broker/stream/api/user_records.h"
 #include "broker/stream/shard/floor.h"
 #include "proto/route/kafka.h"
-#include "proto/schema/command_version.h"
 #include "proto/schema/locate.pb-c.h"
 
 enum { DELETION_PATIENCE_MS = 30 * 1000 };
@@ -188,13 +187,6 @@ static void on_deletion_confirmed(struct api_tip *tip, bool leads)
 static void deletion_start(struct api *api, struct session_call *call,
                            const Weir__DeleteRecords *request)
 {
-    /* An older replica could not store the FLOOR. The controllers admit none from this version on. */
-    if (route_settings(api->options.route)->brokers_version < COMMAND_VERSION_8) {
-        session_reply_error(call, STATUS_VALIDATION, NULL,
-                            "records cannot be deleted until the cluster's upgrade is finished: "
-                            "see weirctl upgrade check");
-        return;
-    }
     const Weir__KafkaTopic *topic =
         route_topic(route_stream(api->options.route, (uint32_t)(request->shard >> 32)));
     if (topic != NULL && topic->keeps_all) {

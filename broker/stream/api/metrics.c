@@ -169,7 +169,7 @@ void api_metrics_each(const struct api *api,
     }
 }
 
-uint32_t api_loads(struct api *api, bool may_rest, uint64_t *cursor, struct api_load *out,
+uint32_t api_loads(struct api *api,  uint64_t *cursor, struct api_load *out,
                    uint32_t capacity)
 {
     struct shards *set = api->options.shards;
@@ -187,7 +187,7 @@ uint32_t api_loads(struct api *api, bool may_rest, uint64_t *cursor, struct api_
         bool is_known =
             loads_take(api->loads, shard->id, row->range, now_ms, &shard->counters, &limits, load);
         load->is_idle =
-            is_known && may_rest && load->permille == 0 && loads_rest(api->loads, shard->id);
+            is_known  && load->permille == 0 && loads_rest(api->loads, shard->id);
         if (!load->is_idle) {
             shard_mark(shard, SHARD_TASK_SCALING);
         }

@@ -52,7 +52,7 @@ bool weir_find_header(const struct weir_record_details *details, const void *nam
                       struct weir_header *out);
 
 /* The details of records->records[index], where `records` is the pointer that the library gave. NULL:
- * the reader was opened without details, or the broker that answered runs release 1.2 or earlier. */
+ * the reader was opened without details. */
 const struct weir_record_details *weir_records_details(const struct weir_records *records,
                                                        size_t index);
 /* The same for delivery->records[index], only during the lease's `records` callback. */

@@ -59,7 +59,6 @@ struct plan_input {
     size_t shard_count;
     uint64_t replace_after_ms;
     bool rebalance;
-    bool takes_many;             /* the rows accept more than PLAN_LEARNERS_MAX */
     bool spread;                 /* look for replicas that share a zone */
     uint32_t under_way, at_once; /* moves, and how many there may be */
 };
@@ -68,7 +67,6 @@ struct plan_output {
     struct plan_move *moves; /* the caller's, room for input.at_once */
     size_t count;
     uint32_t missing;                /* replicas that should move and are not on their way */
-    bool is_weighed;                 /* input.takes_many; else the rows count learners */
     bool even;                       /* rebalancing has nothing left to do */
     bool can_spread;                 /* some do, and another zone has a broker */
     char waits_for[PLAN_TEXT_BYTES]; /* why a missing one, or rebalancing, waits; or "" */

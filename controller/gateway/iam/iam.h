@@ -44,7 +44,6 @@ struct iam_call {
     const struct form *form;
     const struct iam_access_key *keys; /* the caller's, and those that the form names */
     size_t key_count;
-    bool knows_key_uses; /* no broker or controller is of a release that did not record them */
     void (*each_stored)(void *cluster, iam_stored_fn *visit, void *context); /* for CheckPolicies */
     void *cluster;
     /* The stream that `weirctl iam explain` asks about; NULL: none. */

@@ -335,12 +335,6 @@ void get_key_last_used(struct iam_call *call, Weir__RightsRow__Kind of)
                      id);
         return;
     }
-    if (!call->knows_key_uses) { /* an answer without a date would mean "never used" */
-        (void)refuse(call, 503, "ServiceUnavailable",
-                     "A broker or controller runs 1.1 or older, which records no uses of keys, or "
-                     "has yet to report its version: see weirctl upgrade check.");
-        return;
-    }
     answer_text(&call->answer, "UserName", key->name);
     answer_object(&call->answer, "AccessKeyLastUsed");
     if (key->used_ms != 0) {

@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "lib/delivery/spec/usable.h"
-#include "proto/schema/command_version.h"
 
 static enum status check_registry(const struct target *target, struct error *error)
 {
@@ -23,6 +22,5 @@ static enum status refuse_records(const struct spec *spec, struct error *error)
 
 const struct target_traits registry_traits = {.has_schemas = true,
                                               .takes_api_keys = true,
-                                              .command_version = COMMAND_VERSION_8,
                                               .check = check_registry,
                                               .check_spec = refuse_records};

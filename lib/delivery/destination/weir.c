@@ -5,7 +5,6 @@
 #include "base/address.h"
 #include "base/stream_name.h"
 #include "lib/delivery/spec/usable.h"
-#include "proto/schema/command_version.h"
 
 enum { WEIR_ADDRESSES_MAX = 16 }; /* as many as libweir takes */
 
@@ -110,7 +109,6 @@ static enum status check_forwarding(const struct spec *spec, struct error *error
 }
 
 const struct target_traits weir_traits = {.has_streams = true,
-                                          .command_version = COMMAND_VERSION_8,
                                           .check = check_cluster,
                                           .check_usable = check_secret,
                                           .check_spec = check_forwarding};

@@ -103,7 +103,6 @@ struct target_traits {
         TARGET_ADDS_COLUMNS_WITHOUT_KEYS,
         TARGET_ADDS_COLUMNS
     } adds_columns;
-    uint32_t command_version; /* its definitions wait until the cluster has reached that; or 0 */
 
     /* All return INVALID with a sentence, and only the first one must be set. */
     enum status (*check)(const struct target *target, struct error *error); /* of stored ones too */

@@ -32,7 +32,6 @@ struct archive_view view_of(const struct cluster *cluster, uint64_t now_ms)
                                 .is_restoring = controllers_are_restoring(cluster),
                                 .local_ms = LOCAL_MS,
                                 .retention_ms = world.keeps_all ? UINT64_MAX : world.retention_ms};
-    view.has_version_8 = world.seed % 7 != 0;
     view.is_own_log = world.has_cuts;
     view.is_ledger = world.has_ledgers;
     view.restored_cuts = cluster->cuts;

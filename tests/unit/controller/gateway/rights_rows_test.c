@@ -25,18 +25,6 @@ struct rights *rights_now(struct controller *c)
     return scene.rights;
 }
 
-uint32_t session_commands(const struct session *session)
-{
-    (void)session;
-    return UINT32_MAX;
-}
-
-bool ring_broker_enforces_policies(struct session *session)
-{
-    (void)session;
-    return true;
-}
-
 uint64_t rights_keys_since(const struct controller *c)
 {
     (void)c;

@@ -202,23 +202,14 @@ static int tear_down(void **state)
     return 0;
 }
 
-TEST_IN(set_up, tear_down, an_archive_needs_an_object_store_and_brokers_that_know_it)
+TEST_IN(set_up, tear_down, an_archive_needs_an_object_store)
 {
     struct rig *rig = *state;
     define_target(rig, WEIR__DEFINITION_CONTROL__ACTION__CREATE, "web",
                   "{\"type\":\"http\",\"url\":\"https://example.org/in\"}");
     assert_int_equal(set(rig, "web"), STATUS_INVALID);
     assert_non_null(strstr(rig->reply.text, "cannot hold an archive"));
-    rig->broker[1].lacks_archive = true;
-    rig_broker_up(rig, 1, 10);
-    assert_int_equal(set(rig, "cold"), STATUS_UNSUPPORTED);
-    assert_null(status_of(rig)->settings);
-    rig->broker[1].lacks_archive = false;
-    assert_int_equal(rig_broker_register(rig, 1), STATUS_OK);
     assert_int_equal(set(rig, "cold"), STATUS_OK);
-    rig->broker[2].lacks_archive = true;
-    rig_broker_connect(rig, 2, 10);
-    assert_int_equal(rig_broker_register(rig, 2), STATUS_UNSUPPORTED);
 }
 
 TEST_IN(set_up, tear_down, workers_get_rows_in_pages_and_then_only_changes)
@@ -405,41 +396,6 @@ TEST_IN(set_up, tear_down, the_safe_time_goes_back_when_the_store_may_lack_recor
     a.loss_ms = 0; /* release 1.0 reports no losses */
     assert_false(keep_reporting(rig, &a, 0));
     assert_true(report_lag(rig, &a, HOUR_MS));
-}
-
-static bool is_size_marked(struct rig *rig, Weir__ShardSize *size)
-{
-    Weir__BrokerLoad load = WEIR__BROKER_LOAD__INIT;
-    Weir__Traffic traffic = WEIR__TRAFFIC__INIT;
-    load.traffic = &traffic;
-    load.sizes = &size;
-    load.n_sizes = 1;
-    for (uint32_t id = 1; id <= 3; id++) { /* one of them leads it */
-        load.boot = rig->broker[id].boot;
-        assert_int_equal(rig_call_on(rig, rig->broker[id].session, RPC_BROKER_LOAD, &load.base),
-                         STATUS_OK);
-    }
-    assert_int_equal(rig_call(rig, RPC_SIZES, NULL), STATUS_OK);
-    const Weir__Sizes *sizes = reply_as(rig, &weir__sizes__descriptor);
-    assert_int_equal(sizes->streams[0]->records, size->records);
-    return sizes->streams[0]->is_upper_bound;
-}
-
-TEST_IN(set_up, tear_down, an_archived_shards_count_from_a_broker_of_1_0_is_an_upper_bound)
-{
-    struct rig *rig = *state;
-    Weir__ArchiveSync sync = sync_of("a");
-    Weir__ShardSize size = WEIR__SHARD_SIZE__INIT;
-    archive_stream(rig, 1);
-    rig_until(rig, is_active);
-    size.shard = exchange(rig, &sync)->rows[0]->shard;
-    size.end = size.records = 30;
-    size.knows_local_start = true;
-    assert_false(is_size_marked(rig, &size));
-    size.knows_local_start = false;
-    assert_true(is_size_marked(rig, &size));
-    control(rig, WEIR__ARCHIVE_CONTROL__ACTION__STREAM_OFF);
-    assert_false(is_size_marked(rig, &size));
 }
 
 TEST_IN(set_up, tear_down, a_workers_backup_does_not_replace_an_administrators)

@@ -75,26 +75,6 @@ static void report(struct rig *rig, uint32_t broker, uint64_t shard, Weir__Queue
                      STATUS_OK);
 }
 
-TEST_IN(rig_setup, tear_down, the_first_queue_waits_for_all_brokers_and_none_goes_back)
-{
-    struct rig *rig = *state;
-    rig->broker[2].lacks_queues = true;
-    rig_three_up(rig);
-    assert_int_equal(control(rig, ACTION(CREATE), "jobs"), STATUS_UNSUPPORTED);
-    assert_non_null(strstr(rig->reply.text, "broker-2 runs an older version"));
-    assert_int_equal(image(rig, rig->user, true)->n_streams, 0);
-
-    rig->broker[2].lacks_queues = false;
-    rig_broker_close(rig, 2);
-    rig_broker_up(rig, 2, 11);
-    assert_string_equal(done(rig, ACTION(CREATE), "jobs")->row->name, "jobs");
-
-    rig->broker[2].lacks_queues = true;
-    rig_broker_close(rig, 2);
-    rig_broker_connect(rig, 2, 12);
-    assert_int_equal(rig_broker_register(rig, 2), STATUS_UNSUPPORTED);
-}
-
 TEST_IN(rig_setup, tear_down, a_ledger_is_shown_to_brokers_and_to_administrators_who_ask)
 {
     struct rig *rig = *state;

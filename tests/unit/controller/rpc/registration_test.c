@@ -17,7 +17,6 @@ TEST_IN(rig_setup, rig_teardown, a_broker_registers_only_as_itself)
     address.port = 1;
     Weir__RegisterBroker message;
     weir__register_broker__init(&message);
-    message.knows_rights = true;
     message.broker = 2;
     message.boot = 10;
     message.disk = (ProtobufCBinaryData){.data = disk, .len = 16};
@@ -74,7 +73,6 @@ TEST_IN(rig_setup, rig_teardown, a_broker_that_is_given_up_while_it_comes_back_r
     address.port = 9002;
     Weir__RegisterBroker message;
     weir__register_broker__init(&message);
-    message.knows_rights = true;
     message.broker = 2;
     message.boot = 10;
     message.disk = (ProtobufCBinaryData){.data = disk, .len = sizeof(disk)};

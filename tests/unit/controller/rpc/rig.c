@@ -292,9 +292,6 @@ enum status rig_broker_register(struct rig *rig, uint32_t id)
     message.process = (ProtobufCBinaryData){.data = process, .len = 16};
     message.zone = rig->zone != NULL ? rig->zone : zones[id];
     message.address = &address;
-    message.knows_rights = !rig->broker[id].is_older;
-    message.knows_queues = !rig->broker[id].is_older && !rig->broker[id].lacks_queues;
-    message.knows_archive = message.knows_queues && !rig->broker[id].lacks_archive;
     b->disk_gen = 1;
     enum status status = rig_call_on(rig, b->session, RPC_REGISTER_BROKER, &message.base);
     if (status != STATUS_OK) {

@@ -27,9 +27,6 @@ struct rig_broker {
     bool mute;         /* neither beats nor answers */
     bool keep_drops;   /* does not confirm deletions */
     bool mute_fences;  /* beats, but answers no fence */
-    bool is_older;     /* does not know rights */
-    bool lacks_queues; /* knows rights, but not queues */
-    bool lacks_archive;
     enum status why; /* of the last session's end */
 };
 

@@ -110,19 +110,6 @@ TEST(only_a_promise_of_compaction_is_refused)
     }
 }
 
-TEST(values_that_older_servers_refuse_are_known_as_new)
-{
-    static const char *const cases[] = {"max.message.bytes=10485761",
-                                        "cleanup.policy=", "remote.storage.enable=true",
-                                        "message.timestamp.after.max.ms=0"};
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        assert_int_equal(kafka_change_check(CHANGE(cases[i]), NULL), STATUS_OK);
-        assert_non_null(kafka_change_find_new(CHANGE(cases[i])));
-    }
-    assert_null(kafka_change_find_new(
-        CHANGE("max.message.bytes=10485760 remote.storage.enable=FALSE max.compaction.lag.ms")));
-}
-
 TEST(the_older_bound_on_timestamps_stands_in_for_the_newer_ones)
 {
     struct kafka_admission wanted = kafka_admission_of(TOPIC("cleanup.policy=")->kafka);

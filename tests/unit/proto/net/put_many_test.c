@@ -105,13 +105,6 @@ TEST_IN(set_up, bench_tear_down, the_puts_of_a_turn_share_calls_of_a_limited_siz
     expect_calls(*state, 2, PUT_MANY_BYTES_MAX + 1, 2);
 }
 
-TEST_IN(set_up, bench_tear_down, a_broker_of_release_1_0_gets_single_puts)
-{
-    struct bench *bench = *state;
-    bench->dialer.session->takes_put_many = false;
-    expect_calls(bench, 3, SMALL_BYTES, 3);
-}
-
 TEST_IN(set_up, bench_tear_down, a_slow_or_failed_put_does_not_affect_the_others)
 {
     struct bench *bench = *state;

@@ -130,8 +130,7 @@ static struct archive_job day_job(void)
                                 .view = {.now_ms = DAY_BEGINS_MS + day.seconds * 1000,
                                          .line = DAY_LINE,
                                          .lag_ms = 1000,
-                                         .keep_ms = ARCHIVE_KEEP_MS,
-                                         .has_version_8 = true}};
+                                         .keep_ms = ARCHIVE_KEEP_MS}};
 }
 
 static void day_begin(void)
@@ -168,12 +167,11 @@ static void day_append(uint64_t now_ms)
 }
 
 /* As a worker's lanes for packs. */
-static void day_run(uint64_t seconds, bool has_version_8)
+static void day_run(uint64_t seconds)
 {
     for (uint64_t end = day.seconds + seconds; day.seconds < end; day.seconds++) {
         struct archive_job job = day_job();
         struct archive_pack pack = {0};
-        job.view.has_version_8 = has_version_8;
         day_append(job.view.now_ms);
         assert_int_equal(archive_pack_add(&job, &pack, &day.cursor), STATUS_OK);
         assert_int_equal(archive_shelf_add(&day.shelf, DAY_LINE, day.seconds + 1, job.view.now_ms,
@@ -220,11 +218,11 @@ TEST(the_costs_of_restores_and_listings_do_not_grow_within_a_day)
         uint64_t requests, names, restore;
     } third = {0}, last = {0};
     day_begin();
-    day_run(HOUR_S - 1, true);
+    day_run(HOUR_S - 1);
     for (uint32_t hour = 2; hour <= 24; hour++) {
         day.requests = day.names = 0;
         for (uint32_t minute = 0; minute < 60; minute++) {
-            day_run(60, true);
+            day_run(60);
             assert_int_equal(day_check(), STATUS_OK);
         }
         last = (struct costs){.requests = day.requests, .names = day.names / 60};
@@ -240,24 +238,14 @@ TEST(the_costs_of_restores_and_listings_do_not_grow_within_a_day)
     day_end();
 }
 
-TEST(nothing_is_joined_before_version_8_and_all_is_afterwards)
-{
-    day_begin();
-    day_run(179, false);
-    assert_int_equal(day.count, 179);
-    day_run(1, true);
-    assert_int_equal(day_restore(), 1 + 2 * 3);
-    day_end();
-}
-
 TEST(a_pack_that_is_lost_before_or_after_its_join_is_missed)
 {
     for (uint64_t seconds = 59; seconds <= 60; seconds++) {
         day_begin();
-        day_run(seconds, true);
+        day_run(seconds);
         const struct archive_name lost = day.objects[seconds == 59 ? 20 : 60]->name;
         assert_int_equal(day_remove(NULL, lost.text, NULL), STATUS_OK);
-        day_run(200, true);
+        day_run(200);
         assert_int_equal(day_check(), STATUS_NOT_FOUND);
         day_end();
     }

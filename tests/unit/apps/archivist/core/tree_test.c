@@ -365,9 +365,6 @@ TEST(producers_without_a_name_never_displace_a_named_one)
 {
     struct archive_head head = {0};
     note_producer(&head, 1, 1);
-    note_unnamed(&head, 5000);
-    expect_producers(&head, 1, 1);
-    head.notes_unnamed = true;
     for (uint64_t number = 5000; number < 5000 + 2 * ARCHIVE_PRODUCERS_MAX; number++) {
         note_unnamed(&head, number);
     }

@@ -143,12 +143,6 @@ size_t session_queued(const struct session *session)
     return 0;
 }
 
-uint32_t session_commands(const struct session *session)
-{
-    (void)session;
-    return UINT32_MAX; /* they know every command */
-}
-
 static void keep(struct fake_call *fake, struct session_payload payload)
 {
     fake->replies++;

@@ -115,7 +115,7 @@ static void make_batch(enum codec codec, struct buf *out)
 static bool take_load(struct bench *b, struct api_load *out)
 {
     uint64_t cursor = 0;
-    return api_loads(b->api, true, &cursor, out, 1) == 1;
+    return api_loads(b->api, &cursor, out, 1) == 1;
 }
 
 TEST(compressed_records_count_as_others_do_and_show_where_the_load_halves)
@@ -150,11 +150,8 @@ TEST(an_idle_shard_is_reported_once_and_again_with_its_next_put)
     struct bench b;
     bench_open(&b);
     struct api_load load;
-    uint64_t cursor = 0, now_ms = net_now_ms(NULL);
-    assert_false(take_load(&b, &load));
-    fake_timers_fire(now_ms + 500);
-    assert_int_equal(api_loads(b.api, false, &cursor, &load, 1), 1);
-    assert_false(load.is_idle);
+    uint64_t now_ms = net_now_ms(NULL);
+assert_false(take_load(&b, &load));
     fake_timers_fire(now_ms + 1000);
     assert_true(take_load(&b, &load) && load.is_idle);
     fake_timers_fire(now_ms + 3600000);

@@ -91,7 +91,6 @@ TEST_IN(set_up, NULL, a_drained_broker_is_left_two_at_a_time)
 
 TEST_IN(set_up, NULL, more_move_at_once_while_they_are_small)
 {
-    in.takes_many = true;
     broker[0].leaves = true;
     broker[0].takes = false;
     broker[3].disks.disk[0].room_bytes = UINT32_MAX;
@@ -100,7 +99,6 @@ TEST_IN(set_up, NULL, more_move_at_once_while_they_are_small)
     plan();
     assert_int_equal(out.count, 3);
     assert_int_equal(moves[2].shard, 4);
-    assert_true(out.is_weighed);
 }
 
 TEST_IN(set_up, NULL, a_dead_broker_is_left_after_a_while)
