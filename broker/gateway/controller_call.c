@@ -91,7 +91,7 @@ static void name_caller(const struct controller_call *call)
     const ProtobufCFieldDescriptor *field =
         protobuf_c_message_descriptor_get_field_by_name(call->message->descriptor, "by");
     if (field != NULL && call->r != NULL) {
-        const char *by =  call->r->caller.principal;
+        const char *by = call->r->caller.principal;
         memcpy((char *)(uintptr_t)call->message + field->offset, &by, sizeof(by));
     }
 }

@@ -98,8 +98,7 @@ static bool send_usage(struct server_loop *l, bool only_rows)
 {
     struct session *session = uplink_controller(l);
     Weir__UsageReport report;
-    if (session == NULL || 
-        !meter_next(l->meter, &report)) {
+    if (session == NULL || !meter_next(l->meter, &report)) {
         return false;
     }
     if (!l->usage.is_asking && (report.n_rows > 0 || !only_rows)) {

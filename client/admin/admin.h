@@ -150,7 +150,6 @@ NODISCARD enum status broker_calls_to_all(struct broker_calls *all, const struct
 NODISCARD enum weir_status broker_calls_run(struct weir_client *client, struct broker_calls *all,
                                             uint32_t timeout_ms, struct weir_error *error);
 
-
 /* describe.c: all but its shards. */
 void admin_fill_stream(const struct route *metadata, const struct route_stream *row,
                        struct weir_stream *out);

@@ -15,6 +15,9 @@ void duties_close(struct controller *c);
 /* We have become the active controller; `end` does nothing when none has begun. */
 void duties_begin(struct controller *c);
 void duties_end(struct controller *c);
+/* For a leader, before it becomes active. False: the metadata is older than OLDEST_PEER_COMMANDS, as in
+ * an old directory or backup, and the command that migrates it is in the pipeline. */
+bool versions_reach_oldest(struct controller *c);
 /* While we are active: an entry was applied; a turn of the loop ends. */
 void duties_applied(struct controller *c, const struct db_changes *changes);
 void duties_flush(struct controller *c);
@@ -33,7 +36,6 @@ enum fitness_why brokers_fitness(const struct controller *c, uint32_t broker);
 bool rejoins_miss(const struct controller *c, uint32_t broker);
 /* For how long a broker that has started must not register yet; 0: it may. */
 uint64_t rejoins_left_ms(const struct controller *c, uint32_t broker);
-
 
 /* Spells a zone as the brokers' rows do, whatever its quotes and letters' case. */
 void brokers_spell_zone(struct controller *c, char *zone);

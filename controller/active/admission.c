@@ -21,9 +21,9 @@ struct admission {
 static void propose(struct controller *c, uint64_t disk_ahead)
 {
     Weir__CmdOrigin origin = WEIR__CMD_ORIGIN__INIT;
-        origin.founding = random_u64() | 1;
-        origin.disk_ahead = disk_ahead;
-        command_of_ours(c, &COMMAND(ORIGIN, origin, &origin), 1);
+    origin.founding = random_u64() | 1;
+    origin.disk_ahead = disk_ahead;
+    command_of_ours(c, &COMMAND(ORIGIN, origin, &origin), 1);
 }
 
 static uint64_t tick(struct controller *c)

@@ -198,7 +198,7 @@ static uint64_t living_line(const struct controller *c)
     return seen.is_old &&
                    (seen.writes > 1 ||
                     archive_may_be_drill(archive_settings(c), controller_clock_ms(c))) &&
-                   archive_settings(c) != NULL && archive_settings(c)->owns_old_lines 
+                   archive_settings(c) != NULL && archive_settings(c)->owns_old_lines
                ? seen.line
                : 0;
 }
@@ -327,7 +327,7 @@ static void add_generation(struct controller *c, Weir__ArchiveSyncReply *reply)
     if (archive != NULL) {
         reply->generation = (uint32_t)max_u64(own(c)->generation, archive->generation);
         reply->wants_generation = archive->is_from_archive &&
-                                  archive->generation_line != archive->line  &&
+                                  archive->generation_line != archive->line &&
                                   db_archive_count(c->db, ARCHIVE_RESTORING) > 0;
     }
 }

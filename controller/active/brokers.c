@@ -141,8 +141,7 @@ static void propose_registration(struct controller *c, struct session_call *call
     registration.disks = in->disks;
     registration.n_disks = in->n_disks;
     registration.kafka_listeners = in->kafka_listeners;
-    registration.is_first = 
-                            archive_settings(c) != NULL && !site_has_brokers(c);
+    registration.is_first = archive_settings(c) != NULL && !site_has_brokers(c);
     if (!admission_rejects(c, call, in, &registration) &&
         !stamps_reject_displaced(c, call, in, &registration) &&
         !disks_reject(c, call, &registration) && !stamps_reject(c, call, in, &registration)) {
@@ -159,6 +158,11 @@ void handle_register_broker(struct controller *c, struct session_call *call,
                             "%s with boot %llu registers as broker-%u with boot %llu",
                             call->caller.name, (unsigned long long)call->caller.boot, in->broker,
                             (unsigned long long)in->boot);
+    } else if (session_commands(call->session) < watch_settings(c->watch)->command_version) {
+        session_reply_error(
+            call, STATUS_UNSUPPORTED, NULL,
+            "the cluster's upgrade is finished, and broker-%u runs the earlier release: upgrade it",
+            in->broker);
     } else if (!has_to_wait(c, call, in)) {
         propose_registration(c, call, in);
     }
@@ -280,7 +284,7 @@ void brokers_consent(struct controller *c)
  * connected, and it falls as soon as one older broker is. */
 static void record_brokers_version(struct controller *c)
 {
-    if (!db_meta(c->db)->has_cluster ) {
+    if (!db_meta(c->db)->has_cluster) {
         return;
     }
     uint32_t recorded = watch_settings(c->watch)->brokers_version, lowest = UINT32_MAX;

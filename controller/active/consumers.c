@@ -445,8 +445,7 @@ void handle_lease_checkpoint(struct controller *c, struct session_call *call,
                             COMMAND_CHECKPOINT_ITEMS_MAX);
     } else {
         /* A slice's memo holds only together with its cursors. So it is stored with them. */
-        bool keeps_memos =
-             !stream_is_of_topics(in->application);
+        bool keeps_memos = !stream_is_of_topics(in->application);
         for (size_t i = 0; !keeps_memos && i < in->n_items; i++) {
             in->items[i]->memo.len = 0;
         }

@@ -129,8 +129,8 @@ bool disks_reject(struct controller *c, struct session_call *call,
                   const Weir__CmdRegisterBroker *in)
 {
     if (!c->active) {
-return false;
-}
+        return false;
+    }
     struct db_result result = {0};
     uint64_t restored = command_restored_disks(c->db, in, &result);
     if (restored != 0) {
@@ -211,7 +211,7 @@ static void record_low_disks(struct controller *c)
     size_t count = 0;
     const struct db_broker *rows = watch_brokers(c->watch, &count);
     AUTO(free_pointer) uint64_t *entries = calloc(count * DISKS_MAX + 1, sizeof(*entries));
-    if (entries == NULL || settings == NULL ) {
+    if (entries == NULL || settings == NULL) {
         return;
     }
     Weir__CmdLowDisks low = WEIR__CMD_LOW_DISKS__INIT;

@@ -49,7 +49,7 @@ enum {
 };
 
 /* Right behind the first command of a new cluster, which has no release to go back to: proposes the
- * newest version of commands, unless a controller is known to be older. */
+ * newest version of commands, or that of a controller which is known to be older. */
 void versions_begin_cluster(struct controller *c);
 
 /* Elections wait: a backup was restored, and not every broker has said what it knows better. */

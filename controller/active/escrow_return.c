@@ -432,7 +432,7 @@ static uint64_t tick(struct controller *c)
         !db_is_to_be_renewed(c->db)) {
         choose(c);
     }
-    if (r->fetched.is_complete && !r->is_proposing ) {
+    if (r->fetched.is_complete && !r->is_proposing) {
         propose(c);
     }
     return r->is_waiting ? controller_now(c) + EVERY_MS : 0;

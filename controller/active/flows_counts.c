@@ -58,7 +58,7 @@ void handle_flow_count(struct controller *c, struct session_call *call, Weir__Fl
 
 void flows_add_counts(struct flows *all, struct flow *flow, Weir__FlowCounts *totals)
 {
-    if (flow == NULL || totals == NULL || flow->facts.counts != NULL ) {
+    if (flow == NULL || totals == NULL || flow->facts.counts != NULL) {
         return;
     }
     if (flow->facts.kind == FLOW_KIND(SUBSCRIPTION)) {
@@ -153,7 +153,7 @@ void flows_reply_counts(struct flows *all, struct session_call *call, const Weir
     Weir__FlowCounts *list[FLOW_LISTED_MAX], unknown = WEIR__FLOW_COUNTS__INIT;
     Weir__Flows reply = WEIR__FLOWS__INIT;
     reply.counts = list;
-    for (size_t i = 0; i < in->n_counts_of && i < FLOW_LISTED_MAX ; i++) {
+    for (size_t i = 0; i < in->n_counts_of && i < FLOW_LISTED_MAX; i++) {
         const Weir__Flow *of = in->counts_of[i];
         Weir__FlowCounts *totals =
             flows_is_visible(all->c, call, of) ? find_totals(all, of, &arena) : NULL;

@@ -56,8 +56,7 @@ void queues_prepare(const struct controller *c, Weir__CmdQueue *command)
 /* A restored backup's retention has expired nothing. */
 bool queues_may_note_expiry(const struct controller *c)
 {
-    return !controller_awaits_escrow(c) && 
-           expiry_clock_is_confirmed(c, controller_clock_ms(c));
+    return !controller_awaits_escrow(c) && expiry_clock_is_confirmed(c, controller_clock_ms(c));
 }
 
 void queues_propose(struct controller *c, Weir__CmdQueue *command, size_t weight)

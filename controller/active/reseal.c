@@ -101,8 +101,7 @@ static void sample_other_keys(struct flows *all)
     const struct gate *members = controller_members(all->c);
     for (uint32_t i = 0; i < members->count; i++) {
         const struct gate_member *member = &members->member[i];
-        if (member->version != 0 &&
-            reseal_match_of(all->c, member->id) == RESEAL_OTHER_KEY) {
+        if (member->version != 0 && reseal_match_of(all->c, member->id) == RESEAL_OTHER_KEY) {
             char name[NODE_NAME_BYTES], text[ERROR_TEXT_BYTES];
             (void)snprintf(name, sizeof(name), "controller-%u", member->id);
             (void)snprintf(
@@ -210,7 +209,7 @@ void flows_sample_reseal(struct flows *all)
 
 static uint64_t tick(struct controller *c)
 {
-    bool is_ready = !controller_awaits_escrow(c) && awaited_controller(c) == 0 ;
+    bool is_ready = !controller_awaits_escrow(c) && awaited_controller(c) == 0;
     if (is_ready || !own(c)->is_counted) {
         search(c, is_ready);
     }

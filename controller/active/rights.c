@@ -35,7 +35,7 @@ static bool make(struct controller *c)
 
 static void make_first(struct controller *c)
 {
-    if (db_meta(c->db)->has_cluster ) {
+    if (db_meta(c->db)->has_cluster) {
         Weir__CmdRights first = WEIR__CMD_RIGHTS__INIT;
         first.first = true;
         command_of_ours(c, &COMMAND(RIGHTS, rights, &first), 1);

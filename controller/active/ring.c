@@ -445,8 +445,7 @@ void ring_look(struct controller *c)
 /* Tools look their aliases up before they create the first queue or topic. */
 static bool lacks_builtin_keys(struct controller *c)
 {
-    return c->options.secrets != NULL && !own(c)->has_builtin_keys &&
-            sealing_closed(c) == 0;
+    return c->options.secrets != NULL && !own(c)->has_builtin_keys && sealing_closed(c) == 0;
 }
 
 static void on_applied(struct controller *c, const struct db_changes *changes)

@@ -38,8 +38,7 @@ static struct site_watch *site_of(const struct controller *c)
 static bool site_has_claims(const struct controller *c)
 {
     const Weir__ClusterSettings *settings = watch_settings(c->watch);
-    return settings != NULL && 
-           settings->archive != NULL && !db_is_to_be_renewed(c->db);
+    return settings != NULL && settings->archive != NULL && !db_is_to_be_renewed(c->db);
 }
 
 void site_propose(struct controller *c, Weir__CmdSite *command)

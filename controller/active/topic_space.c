@@ -176,8 +176,7 @@ static bool goes_further(const struct controller *c, const Weir__CmdTopic__Free 
 /* A stream that a backup shows as abandoned may have got new topics since. */
 static bool may_free_topics(struct controller *c)
 {
-    return !controller_awaits_escrow(c) &&
-           expiry_clock_is_confirmed(c, controller_clock_ms(c));
+    return !controller_awaits_escrow(c) && expiry_clock_is_confirmed(c, controller_clock_ms(c));
 }
 
 /* ---- for quotas ---- */

@@ -151,8 +151,7 @@ static void submit_usage(struct controller *c)
         in.marks[in.n_marks] = &batch->marks[in.n_marks];
     }
     for (size_t i = 0; i < batch->sheet.count; i++) {
-        batch->sheet.rows[i]->n_amounts =
-            USAGE_UNITS;
+        batch->sheet.rows[i]->n_amounts = USAGE_UNITS;
     }
     in.rows = batch->sheet.rows;
     in.n_rows = batch->sheet.count;

@@ -91,7 +91,7 @@ void usage_of_increments(const struct controller *c, Weir__FlowCount *in, struct
     add_fan_out(c, in, arena, out);
     Weir__UsageRow *rows = arena_take(arena, (in->n_increments + 1) * sizeof(*rows));
     out->usage = arena_take(arena, (in->n_increments + 1) * sizeof(Weir__UsageRow *));
-    bool is_counted = !arena->failed ;
+    bool is_counted = !arena->failed;
     for (size_t i = 0; i < in->n_increments; i++) {
         Weir__FlowIncrement *increment = in->increments[i];
         if (is_counted) {

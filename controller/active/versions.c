@@ -9,6 +9,7 @@
 #include "base/config.h"
 #include "base/formats.h"
 #include "base/minmax.h"
+#include "base/trace.h"
 #include "controller/active/breaks.h"
 #include "controller/active/duty.h"
 #include "controller/active/standby.h"
@@ -23,21 +24,15 @@ enum {
     SURVEY_EVERY_MS = 2000,
     SETTLE_MS = 10000, /* in which a worker finds a new active controller, or starts again */
     REMAINING_MAX = 64,
-    VERSION_OF_RIGHTS = 3,
 };
 
 struct versions {
     uint64_t hindered_ms; /* when something last kept the upgrade from finishing by itself */
 };
 
-/* Release 557dabd recorded no version, but a cluster has rights only by a command of its version. */
 static uint32_t recorded_version(const struct controller *c)
 {
-    const Weir__ClusterSettings *settings = watch_settings(c->watch);
-    if (settings->command_version != 0) {
-        return settings->command_version;
-    }
-    return settings->rights_version != 0 ? VERSION_OF_RIGHTS : OLDEST_COMMAND;
+    return watch_settings(c->watch)->command_version;
 }
 
 static void propose_version(struct controller *c, uint32_t version)
@@ -50,12 +45,26 @@ static void propose_version(struct controller *c, uint32_t version)
 void versions_begin_cluster(struct controller *c)
 {
     const struct gate *gate = controller_members(c);
+    uint32_t version = FORMAT_COMMAND;
     for (uint32_t i = 0; i < gate->count; i++) {
-        if (gate->member[i].version != 0 && gate->member[i].version < FORMAT_COMMAND) {
-            return;
+        if (gate->member[i].version != 0 && gate->member[i].version < version) {
+            version = gate->member[i].version;
         }
     }
-    propose_version(c, FORMAT_COMMAND);
+    propose_version(c, version);
+}
+
+bool versions_reach_oldest(struct controller *c)
+{
+    if (!db_meta(c->db)->has_cluster || recorded_version(c) >= OLDEST_PEER_COMMANDS) {
+        return true;
+    }
+    if (!commands_are_under_way(c)) {
+        trace(TRACE_INFO, "upgrade",
+              "migrating the metadata: releases before 1.3 cannot use it afterwards");
+        propose_version(c, OLDEST_PEER_COMMANDS);
+    }
+    return false;
 }
 
 /* ---- what keeps an upgrade from finishing ---- */
@@ -202,12 +211,6 @@ static uint64_t tick(struct controller *c)
     if (!db_meta(c->db)->has_cluster) {
         return now + CHECK_EVERY_MS;
     }
-    if (recorded_version(c) < COMMAND_VERSION_8) {
-        if (command_version_is_known(c, COMMAND_VERSION_8)) {
-            propose_version(c, COMMAND_VERSION_8);
-        }
-        return now + CHECK_EVERY_MS;
-    }
     AUTO(survey_release) struct survey survey = {0};
     survey_take(c, &survey);
     /* A restored backup may still lack resources that a break affects. */
@@ -308,10 +311,6 @@ void handle_upgrade_finish(struct controller *c, struct session_call *call, Weir
     }
     if (recorded_version(c) >= FORMAT_COMMAND) {
         reply_empty(call);
-        return;
-    }
-    if (recorded_version(c) < COMMAND_VERSION_8) {
-        session_reply_error(call, STATUS_UNAVAILABLE, NULL, "the metadata is still being migrated");
         return;
     }
     Weir__CmdVersionReached reached = WEIR__CMD_VERSION_REACHED__INIT;

@@ -34,7 +34,6 @@ static void call_done(struct pipeline_request *request, const struct db_result *
     free(waiting);
 }
 
-
 void command_sign(struct controller *c, Weir__Command *command)
 {
     command->by = c->engine->by[0] != '\0' ? c->engine->by : c->engine->name;
@@ -101,7 +100,7 @@ void command_note(struct controller *c, const char *format, ...)
     Weir__CmdNoted noted = WEIR__CMD_NOTED__INIT;
     noted.text = text;
     Weir__Command command = COMMAND(NOTED, noted, &noted);
-    if (c->active ) {
+    if (c->active) {
         command_of_ours(c, &command, 1);
     }
 }
@@ -165,6 +164,11 @@ void command_of_ours(struct controller *c, Weir__Command *command, uint32_t weig
             (void)command_is_held_back(c, command_version(&command->base), why); /* for the log */
         }
     }
+}
+
+bool commands_are_under_way(const struct controller *c)
+{
+    return c->engine->pipeline.in_flight || c->engine->pipeline.waiting_count > 0;
 }
 
 bool command_is_held_back(struct controller *c, uint32_t version, char out[GATE_TEXT_BYTES])

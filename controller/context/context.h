@@ -37,11 +37,11 @@ struct client {
     uint64_t dropped_up_to[DISKS_MAX]; /* DROP_SHARDS was sent up to this shard, for each disk */
     Weir__BrokerBeat *beat;            /* its last one; empty before the first */
     uint64_t beat_ms;                  /* when that came: controller_now() */
-    uint64_t queues_version; /* of the rows of queues that it has confirmed */
-    const char *rejection;   /* of its last registration, as in weir_controller_rejected; or NULL */
-    uint64_t duplicate_ms;   /* since when it has asked for the place of a running broker; or 0 */
-    uint64_t stalled_ms;     /* of a controller: as in its last StateHash */
-    uint64_t heard_ms;       /* controller_now() at its last call, or a controller's last message */
+    uint64_t queues_version;           /* of the rows of queues that it has confirmed */
+    const char *rejection; /* of its last registration, as in weir_controller_rejected; or NULL */
+    uint64_t duplicate_ms; /* since when it has asked for the place of a running broker; or 0 */
+    uint64_t stalled_ms;   /* of a controller: as in its last StateHash */
+    uint64_t heard_ms;     /* controller_now() at its last call, or a controller's last message */
     struct redirects {
         uint32_t leader;
         uint64_t first_ms, last_ms;
@@ -154,6 +154,8 @@ void command_note(struct controller *c, const char *format, ...)
 /* Why commands of this version have to wait, for an older member or for the end of a hold; false:
  * they need not. Logged once. */
 bool command_is_held_back(struct controller *c, uint32_t version, char out[GATE_TEXT_BYTES]);
+/* Whether any was submitted, and is not answered yet. */
+bool commands_are_under_way(const struct controller *c);
 /* Whether commands of this version may be proposed: see gate_holder(). Logs nothing. */
 bool command_version_is_known(const struct controller *c, uint32_t version);
 /* The replicated state says that all members have reached this version. */

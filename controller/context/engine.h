@@ -24,6 +24,8 @@ struct engine {
     struct raft_node_server server[RAFT_NODE_SERVERS_MAX]; /* ours, for options.servers */
     struct raft_node *raft;
     uint32_t leader; /* 0: unknown */
+    bool
+        is_leader; /* and has applied the whole log; it is active once it has migrated the metadata */
     bool closing;
 
     struct gate gate;       /* which commands every member knows */

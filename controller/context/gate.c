@@ -4,12 +4,11 @@
 #include <stdio.h>
 
 #include "base/check.h"
-#include "base/formats.h"
 #include "proto/schema/command_version.h"
 
 void gate_init(struct gate *gate, uint32_t self)
 {
-    *gate = (struct gate){.self = self, .reached = OLDEST_COMMAND};
+    *gate = (struct gate){.self = self, .reached = OLDEST_PEER_COMMANDS};
 }
 
 static struct gate_member *member_find(struct gate *gate, uint32_t id)
@@ -57,7 +56,7 @@ void gate_reach(struct gate *gate, uint32_t version)
 bool gate_is_older(const struct gate *gate, const struct gate_member *member, uint32_t version)
 {
     uint32_t known = member->version == 0 ? gate->reached : member->version;
-    return version > OLDEST_COMMAND && member->id != gate->self && known < version;
+    return member->id != gate->self && known < version;
 }
 
 const struct gate_member *gate_holder(const struct gate *gate, uint32_t version)
@@ -67,7 +66,7 @@ const struct gate_member *gate_holder(const struct gate *gate, uint32_t version)
             return &gate->member[i];
         }
     }
-    if (version <= gate->reached || version <= COMMAND_VERSION_8) {
+    if (version <= gate->reached) {
         return NULL;
     }
     for (uint32_t i = 0; i < gate->count; i++) {

@@ -222,8 +222,7 @@ void keys_note_use(struct controller *c, const char *access_key, struct bytes to
     uses.uses = list;
     uses.n_uses = 1;
     struct db_key row;
-    if (c->active && 
-        is_use_news(c, &use) && db_key_get(c->db, use.id, &row)) {
+    if (c->active && is_use_news(c, &use) && db_key_get(c->db, use.id, &row)) {
         command_of_ours(c, &COMMAND(KEY_USES, key_uses, &uses), 1);
     }
 }

@@ -442,7 +442,7 @@ void rights_ask(struct controller *c, const struct rights_ask *ask)
     if (rights_version(rights) == 0) {
         if (ask->id == NULL) {
             /* weirctl comes again */
-session_reply_error(ask->call, STATUS_BUSY, NULL, RIGHTS_NOT_YET_TEXT);
+            session_reply_error(ask->call, STATUS_BUSY, NULL, RIGHTS_NOT_YET_TEXT);
         } else {
             refuse(ask->call, ask->id, 503, "ServiceUnavailable", RIGHTS_NOT_YET_TEXT);
         }

@@ -17,13 +17,30 @@
 #include "lib/iam/rights/accounts.h"
 #include "lib/iam/rights/rights.h"
 
+/* Nothing outside controller/state allows for metadata from before release 1.3. So a leader that has
+ * such metadata first commits its migration, and is called again when that was applied. */
+static void activate_if_due(struct controller *c)
+{
+    struct engine *engine = c->engine;
+    if (c->active || !engine->is_leader || !versions_reach_oldest(c)) {
+        return;
+    }
+    c->active = true;
+    c->counts.activations++;
+    duties_begin(c);
+    command_note(c, "controller-%u became the active controller", c->options.id);
+    watch_active_set(c->watch, c->options.id);
+    engine->image_changed = true;
+}
+
 static void turn_fired(struct net_turn *turn)
 {
     struct controller *c = CONTAINER_OF(turn, struct engine, turn)->controller;
+    activate_if_due(c);
     site_stage_look(c);
     dispatch_deferred(c);
     duties_flush(c);
-    if (c->active) {
+    if (c->engine->is_leader) {
         pipeline_flush(&c->engine->pipeline);
     }
     if (c->engine->image_changed) {
@@ -112,7 +129,7 @@ static enum status fsm_restore(void *data, const char *path, uint64_t index, str
 static void fsm_changed(void *data, bool active, uint64_t term, uint32_t leader)
 {
     struct controller *c = data;
-    if (active && !c->active) {
+    if (active && !c->engine->is_leader) {
         trace(TRACE_INFO, "controller", "active in term %llu", (unsigned long long)term);
     } else if (leader != c->engine->leader && leader == 0) {
         trace(TRACE_INFO, "controller", "term %llu: no leader", (unsigned long long)term);
@@ -121,18 +138,17 @@ static void fsm_changed(void *data, bool active, uint64_t term, uint32_t leader)
               leader);
     }
     c->engine->leader = leader;
-    if (active && !c->active) {
-        c->active = true;
-        c->counts.activations++;
-        duties_begin(c);
-        command_note(c, "controller-%u became the active controller", c->options.id);
-    } else if (!active && c->active) {
-        c->active = false;
-        duties_end(c);
+    c->engine->is_leader = active;
+    if (!active) {
+        if (c->active) {
+            c->active = false;
+            duties_end(c);
+        }
         pipeline_refuse(&c->engine->pipeline, STATUS_NOT_ACTIVE, status_text(STATUS_NOT_ACTIVE));
     }
+    activate_if_due(c);
     /* A leader that is not ready yet would only say NOT_ACTIVE. */
-    watch_active_set(c->watch, active || leader != c->options.id ? leader : 0);
+    watch_active_set(c->watch, c->active || leader != c->options.id ? leader : 0);
     c->engine->image_changed = true;
     controller_wake(c);
 }
@@ -140,7 +156,7 @@ static void fsm_changed(void *data, bool active, uint64_t term, uint32_t leader)
 static void fsm_failed(void *data, const struct error *why)
 {
     struct controller *c = data;
-    c->active = false;
+    c->active = c->engine->is_leader = false;
     c->options.failed(c->options.data, raft_node_exit_code(why->status), why);
 }
 
@@ -444,7 +460,7 @@ void controller_close(struct controller *c)
         (void)uv_run(net_loop_uv(c->options.loop), UV_RUN_ONCE);
     }
     c->engine->closing = true;
-    c->active = false;
+    c->active = c->engine->is_leader = false;
     net_turn_cancel(&c->engine->turn);
     process_close(&c->node->process);
     duties_end(c);

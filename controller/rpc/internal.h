@@ -120,7 +120,6 @@ NODISCARD enum status hashes_start(struct controller *c);
 /* Tells them now, also whether our disk hangs. */
 void hashes_send(struct controller *c);
 
-
 /* site_stage.c: the process starts over, and these do not return, if it is ready for a start that the
  * settings show as decided, or with which another controller has begun. */
 void site_stage_look(struct controller *c);

@@ -157,8 +157,8 @@ static enum status check_policy(const Weir__QueueControl *in, struct error *erro
                : error_set(error, STATUS_VALIDATION, "Invalid Policy: %s", why.text);
 }
 
-static enum status check_change( const struct session_call *call,
-                                const Weir__QueueControl *in, struct error *error)
+static enum status check_change(const struct session_call *call, const Weir__QueueControl *in,
+                                struct error *error)
 {
     if ((unsigned)in->action > WEIR__QUEUE_CONTROL__ACTION__ADOPT ||
         in->given >> QUEUE_SETTING_END != 0) {
@@ -187,7 +187,7 @@ static void change(struct controller *c, struct session_call *call, Weir__QueueC
     struct error error = {.text = "the controller has no random numbers"};
     Weir__QueueLoads__Orphan *orphans[ADOPTED_MAX];
     Weir__CmdQueue queue = WEIR__CMD_QUEUE__INIT;
-    enum status status = check_change( call, in, &error);
+    enum status status = check_change(call, in, &error);
     if (status != STATUS_OK) {
         session_reply_error(call, status, NULL, "%s", error.text);
         return;

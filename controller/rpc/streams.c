@@ -45,7 +45,7 @@ static void make_stream_id(char out[STREAM_ID_TEXT + 1])
 }
 
 /* Checks a change of a Kafka topic, and gives it its ID. False: the call was answered. */
-static bool prepare_kafka( struct session_call *call, Weir__KafkaChange *in)
+static bool prepare_kafka(struct session_call *call, Weir__KafkaChange *in)
 {
     struct error error;
     enum status status = kafka_change_check(in, &error);
@@ -69,7 +69,7 @@ static bool prepare_kafka( struct session_call *call, Weir__KafkaChange *in)
 
 void handle_create_stream(struct controller *c, struct session_call *call, Weir__CreateStream *in)
 {
-    if (in->kafka != NULL && !prepare_kafka( call, in->kafka)) {
+    if (in->kafka != NULL && !prepare_kafka(call, in->kafka)) {
         return;
     }
     Weir__CmdCreateStream create;
@@ -78,8 +78,7 @@ void handle_create_stream(struct controller *c, struct session_call *call, Weir_
     create.shards = (uint32_t)max_u64(in->shards, scaling_warm_shards(c, NULL, in->warm_mibps));
     create.retention_hours = in->retention_hours;
     create.allow_fewer_zones = in->allow_fewer_zones;
-    create.allow_dead_broker =
-        stream_is_of_results(in->name) ;
+    create.allow_dead_broker = stream_is_of_results(in->name);
     create.limited = in->limited;
     create.mode = in->mode;
     create.max_record_kib = in->max_record_kib;
@@ -220,9 +219,7 @@ static uint32_t warm_shards_of(const struct controller *c, const Weir__StreamCon
                      : in->kind_case == WEIR__STREAM_CONTROL__KIND_MODE && in->mode->has_warm
                          ? in->mode->warm_mibps
                          : 0;
-    return mibps == 0 || a == NULL 
-               ? 0
-               : scaling_warm_shards(c, a->limits, mibps);
+    return mibps == 0 || a == NULL ? 0 : scaling_warm_shards(c, a->limits, mibps);
 }
 
 void handle_stream_control(struct controller *c, struct session_call *call, Weir__StreamControl *in)
@@ -232,7 +229,7 @@ void handle_stream_control(struct controller *c, struct session_call *call, Weir
     bool is_of_kafka = in->kind_case == WEIR__STREAM_CONTROL__KIND_KAFKA;
     if (status != STATUS_OK) {
         session_reply_error(call, status, NULL, "this change of a stream: %s", status_text(status));
-    } else if (is_of_kafka ? prepare_kafka( call, in->kafka)
+    } else if (is_of_kafka ? prepare_kafka(call, in->kafka)
                            : !deletes || !reject_while_displaced(c, call)) {
         bool touches_shards =
             deletes || (is_of_kafka && in->kafka->action == WEIR__KAFKA_CHANGE__ACTION__ON);
@@ -240,7 +237,7 @@ void handle_stream_control(struct controller *c, struct session_call *call, Weir
         control.control = in;
         control.warm_shards = warm_shards_of(c, in);
         control.limits_by_user = in->kind_case == WEIR__STREAM_CONTROL__KIND_STREAM_LIMITS &&
-                                 !rights_probe(c, call, ACCESS_weir_LimitStream, access_cluster) ;
+                                 !rights_probe(c, call, ACCESS_weir_LimitStream, access_cluster);
         Weir__Command command = COMMAND(STREAM_CONTROL, stream_control, &control);
         command.request = in->request;
         command_for_call(c, call, &command,

@@ -301,8 +301,7 @@ static void change(struct controller *c, struct session_call *call, Weir__TopicC
                      topics_acknowledge);
 }
 
-static enum status check( const Weir__TopicControl *in,
-                         struct error *error)
+static enum status check(const Weir__TopicControl *in, struct error *error)
 {
     const ProtobufCMessageDescriptor *settings = in->subscription != NULL
                                                      ? &weir__subscription_settings__descriptor

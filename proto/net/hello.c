@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "proto/net/session.h"
+#include "proto/schema/command_version.h"
 #include "proto/schema/common.pb-c.h"
 
 /* A dialler without a certificate takes the cluster of the server's. */
@@ -53,6 +54,14 @@ static enum status check_certificate(struct session *session, struct error *erro
     return STATUS_OK;
 }
 
+/* Workers tell only their release, such as "weir 1.2.0". Clients of every release are served. */
+static bool is_too_old(enum rpc_role role, const Weir__Hello *hello)
+{
+    return role == RPC_ROLE_CONTROLLER || role == RPC_ROLE_BROKER
+               ? hello->commands < OLDEST_PEER_COMMANDS
+               : role == RPC_ROLE_WORKER && strverscmp(hello->software, "weir 1.3") < 0;
+}
+
 static enum status check_hello(const struct session *session, const Weir__Hello *hello,
                                struct error *error)
 {
@@ -63,6 +72,13 @@ static enum status check_hello(const struct session *session, const Weir__Hello 
         return error_set(error, STATUS_WRONG_IDENTITY,
                          "its HELLO says \"%.63s\", its certificate \"%s\"", hello->name,
                          session->peer.name);
+    }
+    if (is_too_old(session->peer.role, hello)) {
+        return error_set(error, STATUS_UNSUPPORTED,
+                         "%.40s runs %.20s, which cannot work with " WEIR_SOFTWARE
+                         ": stop the whole "
+                         "cluster and start it with " WEIR_SOFTWARE ", or roll it to 1.3 first",
+                         hello->name, hello->software);
     }
     /* The newest that both know counts. A release speaks its own and the one before, so that the
      * processes of a cluster may be upgraded one after another. */
@@ -82,13 +98,13 @@ static void keep_hello(struct session *session, Weir__Hello *hello)
         session->standing = hello->standing;
         hello->standing = NULL;
     }
-    session->takes_put_many =
-        hello->put_many && net_tls_identity(session->options.tls)->role == RPC_ROLE_BROKER;
+    session->takes_put_many = session->peer.role == RPC_ROLE_BROKER &&
+                              net_tls_identity(session->options.tls)->role == RPC_ROLE_BROKER;
     session->peer.boot = hello->boot;
     session->peer.process = hello->process;
     session->protocol =
         hello->protocol_max < PROTOCOL_VERSION ? hello->protocol_max : PROTOCOL_VERSION;
-    session->commands = hello->commands == 0 ? OLDEST_COMMAND : hello->commands;
+    session->commands = hello->commands;
     (void)snprintf(session->software, sizeof(session->software), "%s", hello->software);
     if (!session->conn.is_dialer) {
         session->options.disk_gen = hello->disk_gen;
@@ -147,8 +163,7 @@ static void fill_hello(struct session *session, struct hello_fields *fields, Wei
     out->protocol_min = PROTOCOL_VERSION_MIN;
     out->protocol_max = PROTOCOL_VERSION;
     out->software = fields->software;
-    out->put_many = own->role == RPC_ROLE_BROKER;
-    /* A broker tells it since version 5: it follows what those commands set. */
+    out->put_many = own->role == RPC_ROLE_BROKER; /* for release 1.3 */
     out->commands =
         own->role == RPC_ROLE_CONTROLLER || own->role == RPC_ROLE_BROKER ? FORMAT_COMMAND : 0;
     if (session->options.handlers->standing != NULL) {
@@ -233,9 +248,6 @@ static void on_hello_reply(struct session_request *request, const struct session
     keep_hello(session, hello);
     if (status != STATUS_OK) {
         refuse_other(session, &why);
-    } else if (session->options.is_guest && hello->region[0] != '\0') {
-        session_refuse(session, STATUS_UNSUPPORTED, "%s runs a release that takes no tokens",
-                       session->conn.address);
     } else if (!session->options.is_guest && net_tls_has_credentials(session->options.tls)) {
         act_as_send(session, hello->region, hello->date);
     } else {

@@ -220,11 +220,10 @@ const struct rpc_identity *session_peer(const struct session *session); /* valid
  */
 const char *session_software(const struct session *session);
 uint32_t session_protocol(const struct session *session);
-/* Ditto, of a controller: the newest version of commands in the Raft log that it can apply. It is
- * at least 1. Of any other process the number means nothing.
- */
+/* Ditto, of a controller or broker: the newest version of commands in the Raft log that it knows, at
+ * least OLDEST_PEER_COMMANDS. Of any other process the number means nothing. */
 uint32_t session_commands(const struct session *session);
-/* Ditto; lasts as long as the session. NULL: no controller, or one of release 1.0 or older. */
+/* Ditto; lasts as long as the session. NULL: no controller. */
 const struct Weir__Standing *session_standing(const struct session *session);
 /* Ditto: as the dialler's options have it. */
 uint32_t session_disk_gen(const struct session *session);

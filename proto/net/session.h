@@ -59,7 +59,7 @@ struct session {
     struct list cancelled;           /* of session_request, to be told */
     struct net_turn tell_cancelled;
     struct session_request hello;
-    bool takes_put_many; /* both sides are brokers that know it */
+    bool takes_put_many; /* both sides are brokers */
     struct put_queue puts;
 
     struct list incoming; /* of struct incoming, until the last reply */

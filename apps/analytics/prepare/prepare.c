@@ -445,7 +445,8 @@ enum weir_status definition_prepare(const struct preparation *p, struct definiti
     struct preparation complete = *p;
     status = status == WEIR_OK ? fetch_worker_rules(p, &complete.worker_rules, error) : status;
     plan_keep_text_keys(p->plan, false);
-complete.may_read_keys = (plan_reads_keys(plan) || plan->uses_topics) && complete.worker_rules >= DEFINITION_REVISION;
+    complete.may_read_keys = (plan_reads_keys(plan) || plan->uses_topics) &&
+                             complete.worker_rules >= DEFINITION_REVISION;
     status = status == WEIR_OK ? choose_registry(p, body, error) : status;
     const bool has_keys = plan_reads_keys(plan);
     if (status != WEIR_OK) {

@@ -303,7 +303,7 @@ enum status archive_head_note(struct archive_head *head, const struct batch_head
         return note_floor(all, header);
     }
     bool is_unnamed = archive_producer_is_unnamed(h->producer_id);
-    if (h->producer_id == 0 ) {
+    if (h->producer_id == 0) {
         return STATUS_OK;
     }
     for (size_t at = all->size; at > 0; at -= BATCH_HEADER_BYTES) {

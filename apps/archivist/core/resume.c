@@ -200,9 +200,8 @@ static enum status pass_siblings(struct archive_job *job)
 enum status resume_shard(struct archive_job *job, struct bytes producers)
 {
     const struct archive_view *view = &job->view;
-    struct archive_change change = {.kind = ARCHIVE_RESUME,
-                                    .generation = view->generation,
-                                    .has_siblings = view->has_siblings };
+    struct archive_change change = {
+        .kind = ARCHIVE_RESUME, .generation = view->generation, .has_siblings = view->has_siblings};
     AUTO(buf_release) struct buf readable = {0};
     enum status status = keep_readable(job, producers, &readable);
     if (status == STATUS_OK && view->next_key != 0) {

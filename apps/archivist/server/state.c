@@ -102,11 +102,11 @@ static enum status take_copy(struct saver *s, struct copy *out)
     copy_release(out);
     *out = (struct copy){.saver = s, .before_ms = worker->view.now_ms};
     out->compressor = ZSTD_createCCtx();
-        if (out->compressor == NULL) {
-            return error_set(&s->job.error, STATUS_NO_MEMORY, "out of memory");
-        }
-        (void)ZSTD_CCtx_setParameter(out->compressor, ZSTD_c_compressionLevel, COMPRESSION_LEVEL);
-worker_unlock(worker);
+    if (out->compressor == NULL) {
+        return error_set(&s->job.error, STATUS_NO_MEMORY, "out of memory");
+    }
+    (void)ZSTD_CCtx_setParameter(out->compressor, ZSTD_c_compressionLevel, COMPRESSION_LEVEL);
+    worker_unlock(worker);
     enum weir_status status =
         admin_backup(worker->client, append, awaits_copy, out, CALL_MS, &backup, &why);
     if (status == WEIR_OK && !compress_into(out, (struct bytes){0}, ZSTD_e_end)) {

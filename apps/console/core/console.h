@@ -10,7 +10,7 @@
 struct console_config {
     char *controllers, *ca_file, *cert_file, *key_file;
     char *listen, *public_url, *console_cert_file, *console_key_file, *trusted_proxies;
-    char *api_endpoint,  *price_list;
+    char *api_endpoint, *price_list;
     char *oidc_issuer, *oidc_client_id, *oidc_client_secret_file, *oidc_ca_file, *oidc_scopes;
     char *oidc_roles, *oidc_groups_claim, *oidc_sign_out_url;
     uint64_t session_idle_ms, session_life_ms;

@@ -15,9 +15,6 @@
 #include "base/trace.h"
 #include "lib/delivery/name/name.h"
 
-enum {
-};
-
 void redrive_say(struct redrive *r, const char *trouble, bool done)
 {
     (void)pthread_mutex_lock(&r->lock);

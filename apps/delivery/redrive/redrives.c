@@ -113,7 +113,7 @@ bool redrives_look(struct worker *worker)
         struct redrive *r = CONTAINER_OF(node, struct redrive, node);
         if (!definitions_have(list, r->definition)) {
             warn_of_repeats(r);
-end(r);
+            end(r);
         }
     }
     for (size_t i = 0; i < list->count; i++) {

@@ -376,8 +376,7 @@ static void add_record(struct lane *lane, const struct weir_read_record *record,
                               .arrival_ms = record->position.arrival_ms,
                               .sub_sequence = record->sub_sequence};
     const struct plan *plan = lane->open_plan;
-    enum status status =
-        record_add(&plan->spec, &plan->columns, &source, &item, &lane->open);
+    enum status status = record_add(&plan->spec, &plan->columns, &source, &item, &lane->open);
     /* Another worker, or the next life of this one, begins at the checkpoint again. */
     CHECK(status == STATUS_OK);
     if (lane->open.bytes > before) {

@@ -128,15 +128,17 @@ static enum status search_directory(struct name_search *search, const struct tar
 }
 
 enum status find_earlier_object(const struct sending *s, const struct target *target,
-                                const struct group *group, struct buf *out,
-                                struct error *error)
+                                const struct group *group, struct buf *out, struct error *error)
 {
     const struct transfer *t = s->transfer;
     if (t->function == WINDOW_SAME_RESULTS) {
         return STATUS_OK;
     }
     if (group->has_digest) {
-        return t->function == WINDOW_OLD_RESULTS ? error_set(error, STATUS_NOT_FOUND, "a worker of release 1.0 left the batch unfinished") : STATUS_OK;
+        return t->function == WINDOW_OLD_RESULTS
+                   ? error_set(error, STATUS_NOT_FOUND,
+                               "a worker of release 1.0 left the batch unfinished")
+                   : STATUS_OK;
     }
     if (!t->is_repeated || s->plan->spec.function[0] == '\0' || group->error_type != NULL) {
         return STATUS_OK;

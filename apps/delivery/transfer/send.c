@@ -149,10 +149,9 @@ static enum sent put_until_done(const struct sending *s, enum place_role role,
         struct place *place = place_of(s, role, &error);
         bool is_there = place != NULL, fits = is_there && target_has_objects(place->target.type);
         struct error why = {0};
-        enum status search =
-            fits && earlier.size == 0
-                ? find_earlier_object(s, &place->target, group, &earlier, &why)
-                : STATUS_OK;
+        enum status search = fits && earlier.size == 0
+                                 ? find_earlier_object(s, &place->target, group, &earlier, &why)
+                                 : STATUS_OK;
         if (status_is_retryable(search) || search == STATUS_CANCELLED) {
             place_drop(place);
             note_put(t, search, OBJECTS_NOT_SENT);

@@ -161,7 +161,9 @@ struct object object_of(const struct sending *s, enum place_role role,
 /* Appends the name under which an earlier worker has stored the group, if a function's results can have
  * changed it. `out` stays empty if there is none. Blocks.
  * NOT_FOUND: release 1.0 began the window, and may have stored it. Other errors as objects_each(). */
-NODISCARD enum status find_earlier_object(const struct sending *s, const struct target *target, const struct group *group, struct buf *out, struct error *error);
+NODISCARD enum status find_earlier_object(const struct sending *s, const struct target *target,
+                                          const struct group *group, struct buf *out,
+                                          struct error *error);
 
 /* Reports that an earlier attempt may have stored some of the records too. */
 void transfer_warn_of_repeats(struct transfer *transfer, const char *why);

@@ -50,9 +50,8 @@ bool progress_covers(const struct pass *pass, struct match found)
 void progress_update(struct pass *pass, uint64_t checkpoint)
 {
     struct progress *progress = &pass->progress;
-    progress->is_kept = progress->is_kept  && checkpoint <= progress->offset;
-    if (!progress->is_kept  && pass->message != NULL &&
-        pass->match_count >= LONG_MESSAGE_MATCHES) {
+    progress->is_kept = progress->is_kept && checkpoint <= progress->offset;
+    if (!progress->is_kept && pass->message != NULL && pass->match_count >= LONG_MESSAGE_MATCHES) {
         *progress = (struct progress){.is_kept = true,
                                       .offset = pass->message->node.key,
                                       .arrival_ms = pass->message->arrival_ms};

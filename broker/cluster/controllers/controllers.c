@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "base/trace.h"
 #include "broker/cluster/controllers/internal.h"
+#include "proto/schema/command_version.h"
 
 enum { BEAT_PEERS_MAX = 256, CALL_TIMEOUT_MS = 3000, WAIT_MS_MAX = 60 * 1000, REJECTED_MS = 300 };
 
@@ -128,6 +129,13 @@ static bool may_apply(const struct controllers *c, const struct controller *from
             (standing == NULL || origin_equal(c->seen.origin, origin)));
 }
 
+/* Its controllers would refuse some of what we report. Those of our release are never active so. */
+static bool is_held_before_1_3(const Weir__MetadataUpdate *update)
+{
+    return update->settings != NULL && update->settings->command_version != 0 &&
+           update->settings->command_version < OLDEST_PEER_COMMANDS;
+}
+
 static void take_update(struct controllers *c, const struct controller *from, struct bytes body)
 {
     Weir__MetadataUpdate *update = weir__metadata_update__unpack(NULL, body.size, body.data);
@@ -138,6 +146,14 @@ static void take_update(struct controllers *c, const struct controller *from, st
         c->has_skipped = true;
         addresses_learn(c, update);
         weir__metadata_update__free_unpacked(update, NULL);
+        return;
+    }
+    if (update != NULL && from == c->active && is_held_before_1_3(update)) {
+        weir__metadata_update__free_unpacked(update, NULL);
+        (void)error_set(
+            &error, STATUS_UNSUPPORTED,
+            "the cluster's upgrade to 1.3 is not finished: start this broker with 1.3, and run weirctl upgrade finish first");
+        c->options.refused(c->options.context, &error);
         return;
     }
     if (update != NULL) {
@@ -238,10 +254,6 @@ static void take_registration(struct controllers *c, struct controller *at, stru
     struct error error;
     if (reply == NULL || reply->disk_gen == 0) {
         trace(TRACE_WARNING, "controllers", "the reply to our registration cannot be decoded");
-    } else if (session_standing(at->session) == NULL && reply->version < c->seen.version) {
-        /* Controllers up to release 1.0 do not check this. */
-        wait_rejected(c, "the controllers lack changes that this broker has seen: start them on "
-                         "their newest directories, or restore a backup");
     } else if (disks_take_registration(c->options.disks, reply, &error) != STATUS_OK) {
         c->options.refused(c->options.context, &error);
     } else {
@@ -361,7 +373,7 @@ static void ask(struct controllers *c, struct controller *at)
     message.address = &address;
     message.software = software;
     message.kafka_listeners = (char *)(uintptr_t)c->options.kafka_listeners;
-    message.knows_rights = true;
+    message.knows_rights = true; /* controllers of 1.3 ask for these */
     message.knows_queues = true;
     Weir__Origin origin = origin_to_message(c->seen.origin);
     Weir__SeenMetadata seen = WEIR__SEEN_METADATA__INIT;
@@ -436,7 +448,8 @@ static void closed(struct session *session, const struct error *why)
     if (at->session != session) {
         trace(TRACE_DEBUG, "controllers", "%s:%u: %s", at->host, at->port, why->text);
         if (!c->closing &&
-            (why->status == STATUS_WRONG_CLUSTER || why->status == STATUS_WRONG_IDENTITY)) {
+            (why->status == STATUS_WRONG_CLUSTER || why->status == STATUS_WRONG_IDENTITY ||
+             why->status == STATUS_UNSUPPORTED)) {
             trace(TRACE_ERROR, "controllers", "%s:%u: %s", at->host, at->port, why->text);
         }
         return;
@@ -453,12 +466,6 @@ static void closed(struct session *session, const struct error *why)
     }
 }
 
-/* Controllers after release 1.0 give orders only to brokers whose metadata they have checked. */
-static bool may_order(const struct controllers *c, const struct session *session)
-{
-    return c->rejection.status == STATUS_OK || session_standing(session) != NULL;
-}
-
 static void messaged(struct session *session, enum rpc_method method, struct bytes body,
                      struct bytes attachment)
 {
@@ -470,7 +477,7 @@ static void messaged(struct session *session, enum rpc_method method, struct byt
     }
     if (method == RPC_FENCE && is_summons(body)) {
         on_summoned(c, at);
-    } else if (at == c->active || (method != RPC_DROP_SHARDS && may_order(c, session))) {
+    } else if (at == c->active || method != RPC_DROP_SHARDS) {
         /* A deposed controller may not know that a dropped replica is wanted again. */
         c->options.on_order(c->options.context, method, body);
     }

@@ -173,8 +173,7 @@ void escrow_poll(struct escrow *e)
     }
     /* A restore is offered all that has arrived. */
     bool is_due = settings->escrow_above != 0 ? e->unwritten_count == 0
-                                              : 
-                                                    e->unwritten_count < ESCROW_UNWRITTEN_MAX &&
+                                              : e->unwritten_count < ESCROW_UNWRITTEN_MAX &&
                                                     net_now_ms(loop_of(e)) >= e->not_before_ms;
     if (session == NULL || e->polled != NULL || !is_due) {
         return;

@@ -34,8 +34,8 @@ struct controllers {
 
     struct controller *asked; /* a registration is under way there */
     struct session_request registration;
-    uint32_t next;                  /* whom to ask next */
-    uint64_t again_ms;              /* not before this time: the active one has told us to wait */
+    uint32_t next;     /* whom to ask next */
+    uint64_t again_ms; /* not before this time: the active one has told us to wait */
 
     struct session_request watch;
     struct controller *watched; /* where the watch runs */

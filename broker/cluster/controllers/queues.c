@@ -24,8 +24,7 @@ static uint64_t now_ms(const struct queue_feed *feed)
 static struct session *session_of(const struct queue_feed *feed)
 {
     const struct controllers *c = feed->controllers;
-    bool may_ask =
-        !c->closing && route_version(c->options.view.route) != 0 ;
+    bool may_ask = !c->closing && route_version(c->options.view.route) != 0;
     return may_ask ? controllers_session(c) : NULL;
 }
 

@@ -213,7 +213,7 @@ void writer_submit(struct call *c, Weir__TableWrite **writes, size_t count, bool
     p->message.n_writes = count;
     p->message.all_or_nothing = all_or_nothing;
     sign(p, token);
-    if (token.size > 0 ) {
+    if (token.size > 0) {
         add_client_token(p, token);
     }
     p->bytes = weir__table_request__get_packed_size(&p->message);

@@ -200,7 +200,7 @@ static void on_created(struct kafka_request *r, void *name, enum status status, 
 enum kafka_error kafka_topics_auto_create(struct kafka_request *r, const char *name)
 {
     const struct route_stream *stream = route_stream_by_name(r->kafka->broker->route, name);
-    if (!r->kafka->options.creates_topics || 
+    if (!r->kafka->options.creates_topics ||
         (stream != NULL && stream->state != WEIR__STREAM_STATE__STREAM_DELETING)) {
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     }

@@ -132,7 +132,7 @@ static bool search_unknown_sources(struct leadership *l, const struct catalog_pa
 {
     const struct route *route = l->set->options.route;
     const struct route_stream *ledger = route_stream(route, (uint32_t)(part->ledger >> 32));
-    if (ledger == NULL ) {
+    if (ledger == NULL) {
         return true;
     }
     bool is_reading = access_current_key(ledger->attributes)[0] != '\0' &&
@@ -161,9 +161,7 @@ static bool add_keys(struct report *r, const struct catalog_part *part,
     }
     uint32_t count = (uint32_t)min_u64(state->foreign_key_count - listed, KEYS_MAX - r->key_count);
     Weir__QueueLoads__Part *entry =
-        has_news || count > 0
-            ? entry_for(r, part->queue, part->id)
-            : NULL;
+        has_news || count > 0 ? entry_for(r, part->queue, part->id) : NULL;
     if (entry != NULL) {
         entry->is_empty = state->is_empty;
         entry->is_closed = state->drained;
@@ -247,10 +245,9 @@ static void add_empty_entrance(struct report *r, const struct catalog_part *part
     const Weir__TopicRow *topic =
         catalog_topic_get(r->leadership->set->options.catalog, part->row->topic);
     bool has_room = r->message->n_parts < PARTS_MAX / 2; /* the rest is for orders */
-    Weir__QueueLoads__Part *entry =
-        has_room  && topic != NULL && topic->deleted_ms != 0
-            ? entry_for(r, part->queue, part->id)
-            : NULL;
+    Weir__QueueLoads__Part *entry = has_room && topic != NULL && topic->deleted_ms != 0
+                                        ? entry_for(r, part->queue, part->id)
+                                        : NULL;
     if (entry != NULL) {
         entry->is_empty = true;
     }

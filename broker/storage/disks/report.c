@@ -46,8 +46,8 @@ enum status disks_take_registration(struct disks *disks, const Weir__RegisterBro
                                     struct error *error)
 {
     if (lists_disks(disks) && reply->n_disk_gens != disks->count) {
-        return error_set(
-            error, STATUS_CORRUPT, "the active controller has not answered for each group");
+        return error_set(error, STATUS_CORRUPT,
+                         "the active controller has not answered for each group");
     }
     for (uint32_t i = 0; i < disks->count; i++) {
         disks->disk[i].disk_gen = lists_disks(disks) ? reply->disk_gens[i] : reply->disk_gen;

@@ -136,8 +136,7 @@ struct api_load {
 
 /* Up to `capacity` of them, beginning behind shard *cursor (0: at the first), which moves on; 0
  * there again when all have been told. Returns how many. */
-uint32_t api_loads(struct api *api,  uint64_t *cursor, struct api_load *out,
-                   uint32_t capacity);
+uint32_t api_loads(struct api *api, uint64_t *cursor, struct api_load *out, uint32_t capacity);
 /* Frees what is kept of shards that have not been reported since a minute before `since_ms`. */
 void api_tidy_loads(struct api *api, uint64_t since_ms);
 

@@ -169,8 +169,7 @@ void api_metrics_each(const struct api *api,
     }
 }
 
-uint32_t api_loads(struct api *api,  uint64_t *cursor, struct api_load *out,
-                   uint32_t capacity)
+uint32_t api_loads(struct api *api, uint64_t *cursor, struct api_load *out, uint32_t capacity)
 {
     struct shards *set = api->options.shards;
     uint64_t now_ms = net_now_ms(api->options.loop);
@@ -186,8 +185,7 @@ uint32_t api_loads(struct api *api,  uint64_t *cursor, struct api_load *out,
         struct api_load *load = &out[count];
         bool is_known =
             loads_take(api->loads, shard->id, row->range, now_ms, &shard->counters, &limits, load);
-        load->is_idle =
-            is_known  && load->permille == 0 && loads_rest(api->loads, shard->id);
+        load->is_idle = is_known && load->permille == 0 && loads_rest(api->loads, shard->id);
         if (!load->is_idle) {
             shard_mark(shard, SHARD_TASK_SCALING);
         }

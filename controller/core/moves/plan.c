@@ -113,11 +113,9 @@ static bool fits(struct plan_broker *to, const struct plan_shard *shard)
 }
 
 /* Whether a replica of that size has to wait for those that are on their way to the broker. */
-static bool has_hands_full( const struct plan_broker *to,
-                           uint64_t bytes)
+static bool has_hands_full(const struct plan_broker *to, uint64_t bytes)
 {
-    return to->learners >= PLAN_LEARNERS_MAX &&
-           to->learning_bytes + bytes > PLAN_LEARNING_BYTES;
+    return to->learners >= PLAN_LEARNERS_MAX && to->learning_bytes + bytes > PLAN_LEARNING_BYTES;
 }
 
 static struct placement_disk *choose_disk(const struct plan_input *in,
@@ -180,7 +178,7 @@ static struct plan_broker *choose_target(const struct plan_input *in,
     struct plan_broker *best = NULL;
     struct plan_broker *own = find_broker(in, shard->cfg.voter[at].broker);
     if (why == DISK_LEAVES && own != NULL && fits(own, shard)) { /* no hurry: brokers stay even */
-        out->is_busy = has_hands_full( own, shard->bytes);
+        out->is_busy = has_hands_full(own, shard->bytes);
         return out->is_busy ? NULL : own;
     }
     const struct zones barred = barred_zones(in, shard, at);
@@ -195,7 +193,7 @@ static struct plan_broker *choose_target(const struct plan_input *in,
         }
         if (!fits(b, shard)) {
             out->lacks_space = b->id;
-        } else if (has_hands_full( b, shard->bytes)) {
+        } else if (has_hands_full(b, shard->bytes)) {
             out->is_busy = true;
         } else if (best != own && (here || best == NULL || b->replicas < best->replicas)) {
             best = b;
@@ -329,7 +327,7 @@ static void find_wider(const struct plan_input *in, const struct plan_shard *sha
     }
     const struct zones barred = barred_zones(in, shard, at);
     for (struct plan_broker *to = in->brokers; to < in->brokers + in->broker_count; to++) {
-        if (gap_of(from, to) > best->gap && !has_hands_full( to, shard->bytes) &&
+        if (gap_of(from, to) > best->gap && !has_hands_full(to, shard->bytes) &&
             !zones_have(&barred, to->zone_number) && !is_voter(shard, to->id) && fits(to, shard)) {
             *best = (struct evening){shard, to, at, gap_of(from, to)};
         }
@@ -346,7 +344,7 @@ static bool even_out(const struct plan_input *in, struct plan_output *out)
         for (size_t j = 0; j < in->broker_count; j++) {
             uint32_t gap = gap_of(&in->brokers[i], &in->brokers[j]);
             blocked = blocked || (gap > 0 && in->brokers[j].learners >= PLAN_LEARNERS_MAX);
-            if (gap > widest && !has_hands_full( &in->brokers[j], 0)) {
+            if (gap > widest && !has_hands_full(&in->brokers[j], 0)) {
                 widest = gap;
                 least = in->brokers[j].replicas;
             }
@@ -406,7 +404,7 @@ static bool move_between_disks(const struct plan_input *in, struct plan_output *
             best_score = score;
         }
     }
-    if (best == NULL || has_hands_full( b, best->bytes)) {
+    if (best == NULL || has_hands_full(b, best->bytes)) {
         return false;
     }
     add_move(in, out, best->bytes,
@@ -428,7 +426,7 @@ static bool even_out_disks(const struct plan_input *in, struct plan_output *out,
     for (uint32_t i = 1; i < b->disks.count; i++) {
         most = disk[i].replicas > disk[most].replicas ? i : most;
     }
-    return b->alive && b->takes && !has_hands_full( b, 0) && least != NULL &&
+    return b->alive && b->takes && !has_hands_full(b, 0) && least != NULL &&
            disk[most].replicas >= least->replicas + 2 &&
            move_between_disks(in, out, b, most, (uint32_t)(least - disk));
 }
@@ -450,7 +448,7 @@ static void plan_missing(const struct plan_input *in, struct plan_output *out)
         for (size_t i = 0; i < in->broker_count && shard->free; i++) {
             struct plan_broker *b = &in->brokers[i];
             if (!b->alive || !b->takes || is_voter(shard, b->id) ||
-                has_hands_full( b, shard->bytes)) {
+                has_hands_full(b, shard->bytes)) {
                 continue;
             }
             if (!fits(b, shard)) {
@@ -511,7 +509,7 @@ static void spread(const struct plan_input *in, const struct plan_shard *shard,
         out->can_spread = true;
         if (!fits(b, shard)) {
             lacks_space = b->id;
-        } else if (!has_hands_full( b, shard->bytes) &&
+        } else if (!has_hands_full(b, shard->bytes) &&
                    (best == NULL || b->replicas < best->replicas)) {
             best = b;
         }

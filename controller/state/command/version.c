@@ -4,15 +4,12 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/formats.h"
 #include "base/minmax.h"
 #include "controller/state/command/queues.h"
-#include "lib/archive/row.h"
-#include "lib/usage/usage.h"
 #include "proto/schema/command.pb-c.h"
 #include "proto/schema/command_version.h"
 
-/* All that is not here is of the oldest version. Whoever adds a kind, or a field at any depth, raises
+/* All that is not here is known to every peer. Whoever adds a kind, or a field at any depth, raises
  * FORMAT_COMMAND unless that has been done since the last release, and adds a row: a unit test
  * counts them. What gives an old field, or a new value of it, another effect needs a new field,
  * too: controllers of both versions have to come to the same rows. */
@@ -20,127 +17,7 @@ static const struct since {
     const ProtobufCMessageDescriptor *message;
     uint32_t field, version;
 } fields_since[] = {
-    {&weir__command__descriptor, WEIR__COMMAND__KIND_TABLE_CONTROL, 3},
-    {&weir__command__descriptor, WEIR__COMMAND__KIND_TABLE_WRITES, 3},
-    {&weir__lease_checkpoint_item__descriptor, 5 /* note */, 3},
-    {&weir__lease_checkpoint_item__descriptor, 140 /* memo */, 6},
-    {&weir__command__descriptor, WEIR__COMMAND__KIND_DEFINITION, 3},
-    {&weir__tag__descriptor, 270 /* colon */, 3},
-    {&weir__cmd_create_stream__descriptor, 270 /* spread */, 3},
-    {&weir__cmd_create_stream__descriptor, 280 /* for_firehose */, 3},
-    {&weir__app_control__descriptor, 11 /* adopted */, 3},
-    {&weir__app_control__descriptor, 12 /* leases */, 3},
-    {&weir__stream_control__descriptor, WEIR__STREAM_CONTROL__KIND_DISTRIBUTION, 3},
-    {&weir__command__descriptor, WEIR__COMMAND__KIND_RIGHTS, 3},
-    {&weir__cmd_key_create__descriptor, 160 /* needs_user */, 3},
-    {&weir__stream_control__policy__descriptor, 160 /* binds */, 3},
-    {&weir__command__descriptor, 3 /* by */, 3},
-    {&weir__stream_control__descriptor, 280 /* by */, 3},
-    {&weir__reshard__descriptor, 280 /* by */, 3},
-    {&weir__command__descriptor, WEIR__COMMAND__KIND_NOTED, 3},
-    {&weir__cmd_ring__descriptor, 9 /* change */, 3},
-    {&weir__command__descriptor, WEIR__COMMAND__KIND_VERSION_REACHED, 4},
-    {&weir__cmd_version_reached__descriptor, 2000 /* brokers_version */, 8},
-    {&weir__table_info__descriptor, 12 /* ttl_attribute */, 4},
-    {&weir__table_control__descriptor, 6 /* ttl */, 4},
-    {&weir__table_control__descriptor, 7 /* index_units */, 4},
-    {&weir__table_control__descriptor, 8 /* with_settings */, 4},
-    {&weir__app_control__descriptor, 300 /* in_table */, 4},
-    {&weir__command__descriptor, WEIR__COMMAND__KIND_TEAM, 7},
-    {&weir__app_control__descriptor, 720 /* group */, 7},
-    {&weir__app_control__descriptor, 721 /* later_action */, 7},
-    {&weir__cmd_app_control__descriptor, 720 /* removes_stream */, 7},
-    {&weir__cmd_app_control__descriptor, 721 /* restored */, 7},
-    {&weir__cmd_table_writes__descriptor, 720 /* former */, 7},
-    {&weir__command__descriptor, WEIR__COMMAND__KIND_KEY_USES, 7},
-    {&weir__stream_control__descriptor, WEIR__STREAM_CONTROL__KIND_RETENTION_SIZE, 7},
-    {&weir__stream_control__descriptor, WEIR__STREAM_CONTROL__KIND_KAFKA, 7},
-    {&weir__cmd_create_stream__descriptor, 1340 /* kafka */, 7},
-    {&weir__cmd_expire_shards__descriptor, 1080 /* by_size */, 7},
-    {&weir__command__descriptor, WEIR__COMMAND__KIND_QUEUE, 4},
-    {&weir__cmd_ring__descriptor, 10 /* managed */, 4},
-    {&weir__cmd_register_broker__descriptor, 320 /* disks */, 4},
-    {&weir__cmd_register_broker__descriptor, 1300 /* kafka_listeners */, 7},
-    {&weir__cmd_broker_down__descriptor, 320 /* disk_gen */, 4},
-    {&weir__cmd_shards_dropped__descriptor, 320 /* disk_gen */, 4},
-    {&weir__cmd_move_begin__item__descriptor, 320 /* to_disk_gen */, 4},
-    {&weir__broker_control__descriptor, 320 /* disk_gen */, 4},
-    {&weir__command__descriptor, WEIR__COMMAND__KIND_ARCHIVE, 4},
-    {&weir__archive_control__descriptor, 20 /* before */, 5},
-    {&weir__cmd_archive__descriptor, 30 /* living_line */, 5},
-    {&weir__archive_change__descriptor, 30 /* generation */, 5},
-    {&weir__archive_tip__descriptor, 1380 /* ordinal_end */, 7},
-    {&weir__archive_tip__descriptor, 1381 /* created_max_ms */, 7},
-    {&weir__archive_start__descriptor, 1380 /* ordinal */, 7},
-    {&weir__archive_control__descriptor, 30 /* recovery */, 5},
-    {&weir__archive_settings__descriptor, 30 /* generation */, 5},
-    {&weir__archive_settings__descriptor, 31 /* generation_line */, 5},
-    {&weir__archive_settings__descriptor, 32 /* restored_index */, 5},
-    {&weir__archive_settings__descriptor, 33 /* longest_lag_ms */, 5},
-    {&weir__archive_settings__descriptor, 2060 /* cuts */, 8},
-    {&weir__archive_settings__descriptor, 2080 /* covers_all */, 8},
-    {&weir__archive_settings__descriptor, 2081 /* allows_clear */, 8},
-    {&weir__archive_control__descriptor, 2080 /* ends_all */, 8},
-    {&weir__archive_change__descriptor, 2080 /* is_floor */, 8},
-    {&weir__archive_change__descriptor, 2290 /* has_siblings */, 8},
-    {&weir__cmd_archive__descriptor, 2080 /* covered */, 8},
-    {&weir__command__descriptor, WEIR__COMMAND__KIND_LOW_DISKS, 5},
-    {&weir__command__descriptor, WEIR__COMMAND__KIND_RESEAL, 5},
-    {&weir__cmd_queue__descriptor, 14 /* follow_aliases */, 5},
-    {&weir__cmd_queue__descriptor, 520 /* escrow */, 5},
-    {&weir__cmd_queue__descriptor, 521 /* avoided_ledgers */, 5},
-    {&weir__cmd_queue__descriptor, 522 /* lost_ledger */, 5},
-    {&weir__cmd_queue__descriptor, 523 /* losing_queues */, 5},
-    {&weir__cmd_ring__change__descriptor, 8 /* sets_policy */, 5},
-    {&weir__cmd_ring__change__descriptor, 9 /* policy */, 5},
-    {&weir__cmd_ring__change__descriptor, 10 /* traits */, 5},
-    {&weir__cmd_ring__change__descriptor, 11 /* grant */, 5},
-    {&weir__cmd_ring__change__descriptor, 12 /* revoked_grant */, 5},
-    {&weir__cmd_ring__change__descriptor, 13 /* material_id */, 5},
-    {&weir__cmd_ring__change__descriptor, 14 /* expires_ms */, 5},
-    {&weir__cmd_ring__change__descriptor, 15 /* deletes_material */, 5},
-    {&weir__cmd_topic__descriptor, 570 /* free */, 5},
-    {&weir__queue_task__descriptor, 11 /* keys_version */, 5},
-    {&weir__queue_loads__part__descriptor, 13 /* is_empty */, 5},
-    {&weir__queue_loads__part__descriptor, 14 /* is_closed */, 5},
-    {&weir__queue_loads__part__descriptor, 15 /* foreign_keys */, 5},
-    {&weir__command__descriptor, WEIR__COMMAND__KIND_FLOWS, 6},
-    {&weir__command__descriptor, 4 /* history_divisor */, 6},
-    {&weir__command__descriptor, WEIR__COMMAND__KIND_ORIGIN, 6},
-    {&weir__cmd_stream_control__descriptor, 2 /* warm_shards */, 6},
-    {&weir__cmd_stream_control__descriptor, 2020 /* limits_by_user */, 8},
-    {&weir__table_request__descriptor, 6 /* token */, 6},
-    {&weir__command__descriptor, WEIR__COMMAND__KIND_SKIP_DAMAGE, 6},
-    {&weir__cmd_queue__descriptor, 119 /* notes_expiry */, 6},
-    {&weir__topic_cursor__descriptor, 134 /* undecided */, 6},
-    {&weir__cmd_expire_shards__descriptor, 139 /* misdated_streams */, 6},
-    {&weir__cmd_create_stream__descriptor, 161 /* allow_dead_broker */, 6},
-    {&weir__command__descriptor, WEIR__COMMAND__KIND_USAGE, 7},
-    {&weir__command__descriptor, WEIR__COMMAND__KIND_KAFKA_GROUPS, 7},
-    {&weir__cmd_flows__descriptor, 1020 /* usage */, 7},
-    {&weir__flow_increment__descriptor, 1020 /* delivered_bytes */, 7},
-    {&weir__flow_increment__descriptor, 1021 /* converted_bytes */, 7},
-    {&weir__flow_increment__descriptor, 750 /* flaws */, 7},
-    {&weir__rights_row__descriptor, 1040 /* provider */, 7},
-    {&weir__cmd_move_begin__descriptor, 710 /* by_bytes */, 7},
-    {&weir__cmd_topic__descriptor, 1160 /* bulk */, 7},
-    {&weir__topic_control__descriptor, 1160 /* bulk */, 7},
-    {&weir__topic_cursors__descriptor, 1160 /* progress */, 7},
-    {&weir__command__descriptor, WEIR__COMMAND__KIND_SITE, 8},
-    {&weir__cmd_register_broker__descriptor, 2040 /* is_first */, 8},
-    {&weir__archive_settings__descriptor, 2040 /* max_behind_ms */, 8},
-    {&weir__archive_settings__descriptor, 2260 /* is_taken_over */, 8},
-    {&weir__cmd_queue__escrow__descriptor, 1160 /* clears */, 7},
-    {&weir__table_flaws__descriptor, 2180 /* sibling */, 8},
-    {&weir__table_flaws__descriptor, 2181 /* outdated */, 8},
-    {&weir__kafka_topic__descriptor, 2100 /* closed */, 8},
-    {&weir__kafka_topic__descriptor, 2101 /* hash_order */, 8},
-    {&weir__cmd_shards_sealed__shard__descriptor, 2100 /* ordinal_end */, 8},
-    {&weir__cmd_archive__resumed__descriptor, 2100 /* ordinal_end */, 8},
-    {&weir__cmd_flows__descriptor, 2310 /* fan_out */, 8},
-    {&weir__team__descriptor, 7 /* counts_all */, 8},
     {&weir__stream_attributes__descriptor, 2800 /* hides_sizes */, 9},
-    {&weir__flow_increment__descriptor, 2310 /* notifications */, 8},
 };
 
 uint32_t command_field_version(const ProtobufCMessageDescriptor *message, uint32_t field)
@@ -150,7 +27,7 @@ uint32_t command_field_version(const ProtobufCMessageDescriptor *message, uint32
             return fields_since[i].version;
         }
     }
-    return OLDEST_COMMAND;
+    return OLDEST_PEER_COMMANDS;
 }
 
 static uint32_t greater(uint32_t a, uint32_t b)
@@ -214,31 +91,10 @@ static uint32_t version_of(const ProtobufCMessage *message, const ProtobufCField
     return one == NULL ? version : greater(version, command_version(one));
 }
 
-/* An older controller would store a row of a newer kind, and then fail to load its rights. */
-static uint32_t version_of_kind(const ProtobufCMessage *message)
-{
-    if (message->descriptor == &weir__archive_change__descriptor &&
-        ((const Weir__ArchiveChange *)message)->kind == ARCHIVE_TRIM) {
-        return COMMAND_VERSION_8;
-    }
-    if (message->descriptor == &weir__usage_row__descriptor &&
-        ((const Weir__UsageRow *)message)->n_amounts > USAGE_FIRST_UNITS) {
-        return COMMAND_VERSION_8;
-    }
-    if (message->descriptor != &weir__rights_row__descriptor) {
-        return OLDEST_COMMAND;
-    }
-    Weir__RightsRow__Kind kind = ((const Weir__RightsRow *)message)->kind;
-    return kind == WEIR__RIGHTS_ROW__KIND__PROVIDER  ? (uint32_t)COMMAND_VERSION_7
-           : kind == WEIR__RIGHTS_ROW__KIND__SETTING ? (uint32_t)COMMAND_VERSION_6
-           : kind == WEIR__RIGHTS_ROW__KIND__PROFILE ? (uint32_t)COMMAND_VERSION_5
-                                                     : OLDEST_COMMAND;
-}
-
 /* Ends: the schema of commands nests to a depth of its own, and what is unpacked is a tree. */
 uint32_t command_version(const ProtobufCMessage *message) /* NOLINT(misc-no-recursion) */
 {
-    uint32_t version = version_of_kind(message);
+    uint32_t version = OLDEST_PEER_COMMANDS;
     for (unsigned i = 0; i < message->descriptor->n_fields; i++) {
         version = greater(version, version_of(message, &message->descriptor->fields[i]));
     }

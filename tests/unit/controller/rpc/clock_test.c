@@ -241,4 +241,3 @@ TEST_IN(setup, rig_teardown, signing_keys_are_for_the_day_that_brokers_know)
     assert_int_equal(keys_of(rig, __real_net_wall_ms()), STATUS_OK);
     assert_int_equal(keys_of(rig, __real_net_wall_ms() + ahead_ms), STATUS_INVALID);
 }
-

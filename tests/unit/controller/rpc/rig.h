@@ -24,10 +24,10 @@ struct rig_broker {
     uint32_t disk_gen, reset; /* reports this broker as reset, unless 0 */
     uint32_t granted_epoch;   /* of the last closed shard */
     unsigned fences, grants, fresh, drops;
-    bool mute;         /* neither beats nor answers */
-    bool keep_drops;   /* does not confirm deletions */
-    bool mute_fences;  /* beats, but answers no fence */
-    enum status why; /* of the last session's end */
+    bool mute;        /* neither beats nor answers */
+    bool keep_drops;  /* does not confirm deletions */
+    bool mute_fences; /* beats, but answers no fence */
+    enum status why;  /* of the last session's end */
 };
 
 /* What a call gave. */

@@ -217,6 +217,8 @@ static void hostile_send(struct hostile *hostile, const void *data, size_t size)
     assert_int_equal(written, size);
 }
 
+static uint32_t hostile_commands = FORMAT_COMMAND;
+
 static void hostile_hello_range(struct hostile *hostile, const char *name, uint32_t from,
                                 uint32_t to)
 {
@@ -232,6 +234,7 @@ static void hostile_hello_range(struct hostile *hostile, const char *name, uint3
     hello.protocol_min = from;
     hello.protocol_max = to;
     hello.software = software;
+    hello.commands = hostile_commands;
     size_t size = weir__hello__pack(&hello, frame + FRAME_HEADER_BYTES);
     struct frame_header h = {
         .kind = FRAME_CALL, .call = 1, .method = RPC_HELLO, .body_bytes = (uint32_t)size};
@@ -306,6 +309,20 @@ TEST_IN(set_up, bench_tear_down, a_protocol_of_the_future_is_refused)
     expect_end(bench, &hostile, STATUS_UNSUPPORTED);
 }
 
+TEST_IN(set_up, bench_tear_down, a_server_from_before_1_3_is_refused_with_both_ways_forward)
+{
+    struct bench *bench = *state;
+    struct hostile hostile;
+    hostile_open(bench, &hostile, false);
+    hostile_commands = 7;
+    hostile_hello(&hostile, "broker-1", FORMAT_PROTOCOL);
+    hostile_commands = FORMAT_COMMAND;
+    assert_int_equal(hostile_reply(bench, &hostile), STATUS_UNSUPPORTED);
+    expect_end(bench, &hostile, STATUS_UNSUPPORTED);
+    assert_non_null(strstr(bench->accepted.why_text, "stop the whole cluster"));
+    assert_non_null(strstr(bench->accepted.why_text, "or roll it to 1.3 first"));
+}
+
 /* The release after this one speaks ours, too: the newest version that both know counts. */
 TEST_IN(set_up, bench_tear_down, a_newer_release_is_spoken_to_as_before)
 {
@@ -316,8 +333,7 @@ TEST_IN(set_up, bench_tear_down, a_newer_release_is_spoken_to_as_before)
     assert_int_equal(hostile_reply(bench, &hostile), STATUS_OK);
     assert_int_equal(session_protocol(bench->accepted.session), FORMAT_PROTOCOL);
     assert_string_equal(session_software(bench->accepted.session), "hostile");
-    assert_int_equal(session_commands(bench->accepted.session),
-                     OLDEST_COMMAND); /* it does not say */
+    assert_int_equal(session_commands(bench->accepted.session), FORMAT_COMMAND);
     assert_int_equal(SSL_shutdown(hostile.ssl), 0);
     expect_end(bench, &hostile, STATUS_UNAVAILABLE);
 }

@@ -151,7 +151,7 @@ TEST(an_idle_shard_is_reported_once_and_again_with_its_next_put)
     bench_open(&b);
     struct api_load load;
     uint64_t now_ms = net_now_ms(NULL);
-assert_false(take_load(&b, &load));
+    assert_false(take_load(&b, &load));
     fake_timers_fire(now_ms + 1000);
     assert_true(take_load(&b, &load) && load.is_idle);
     fake_timers_fire(now_ms + 3600000);
