@@ -238,12 +238,13 @@ services:
     networks: [weir]
     volumes: ["console-certificates:/etc/weir/certs:ro"]
 
+  # Prometheus and Grafana have no login, so their ports are published on loopback whatever WEIR_BIND says.
   prometheus:
     image: ${PROMETHEUS_IMAGE:-prom/prometheus:v2.53.4}
     profiles: [monitoring]
     restart: unless-stopped
     command: [--config.file=/etc/prometheus/prometheus.yaml, --storage.tsdb.path=/prometheus, --storage.tsdb.retention.time=15d]
-    ports: ["${WEIR_BIND:-127.0.0.1}:9090:9090"]
+    ports: ["127.0.0.1:9090:9090"]
     networks: [weir]
     cpus: 1
     mem_limit: 1g
@@ -261,7 +262,7 @@ services:
       GF_AUTH_ANONYMOUS_ENABLED: "true"
       GF_AUTH_ANONYMOUS_ORG_ROLE: Viewer
       GF_USERS_ALLOW_SIGN_UP: "false"
-    ports: ["${WEIR_BIND:-127.0.0.1}:3000:3000"]
+    ports: ["127.0.0.1:3000:3000"]
     networks: [weir]
     cpus: 1
     mem_limit: 512m
