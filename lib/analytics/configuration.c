@@ -13,6 +13,8 @@
 
 #include "lib/analytics/configuration.def"
 
+#define ENCRYPTION "ApplicationEncryptionConfiguration"
+
 enum { MEMBERS_MAX = 64 };
 
 const struct configuration_list configuration_lists[CONFIGURATION_LISTS] = {
@@ -149,9 +151,10 @@ static void update_item(struct arena *arena, struct value *item, const struct va
 enum status configuration_update(struct arena *arena, struct value *configuration,
                                  const struct value *update, struct error *error)
 {
-    static const char *const members[] = {"ApplicationCode",      "CodeContentType",
-                                          "RuntimeEnvironment",   "S3ContentLocation",
-                                          "ServiceExecutionRole", "ZipFileContent"};
+    static const char *const members[] = {
+        "ApplicationCode",   "CodeContentType",      "RuntimeEnvironment",
+        "S3ContentLocation", "ServiceExecutionRole", "ZipFileContent",
+        ENCRYPTION};
     for (size_t i = 0; i < sizeof(members) / sizeof(members[0]); i++) {
         value_add_copy(arena, configuration, members[i], value_get(update, members[i]));
     }
@@ -186,6 +189,10 @@ static const char *find_unsupported(const struct value *configuration)
         value_has(configuration, "ZipFileContent") ||
         value_is(configuration, "CodeContentType", "ZIPFILE")) {
         return "Code in S3 or in a ZIP file is not supported. Pass it as TextContent.";
+    }
+    if (value_has(configuration, ENCRYPTION)) {
+        return ENCRYPTION
+            " is not supported. An application's state is encrypted like its input, so use StartStreamEncryption on the input streams.";
     }
     VALUE_FOR_EACH(input, value_get(configuration, "Inputs"))
     {

@@ -129,7 +129,12 @@ def test_version_2(cluster):
                "ApplicationConfiguration": {"SqlApplicationConfiguration": {"Inputs": [app.input], "Outputs": [app.output]},
                                             "ApplicationCodeConfiguration": {"CodeContentType": "PLAINTEXT", "CodeContent": {"TextContent": CODE}}}}
     expect_rejection(lambda: api.create_application(**request, RuntimeEnvironment="FLINK-1_15"), "InvalidArgumentException", "Run Flink beside")
+    encrypted = {**request["ApplicationConfiguration"], "ApplicationEncryptionConfiguration": {"KeyType": "CUSTOMER_MANAGED_KEY", "KeyId": "alias/k"}}
+    expect_rejection(lambda: api.create_application(**request | {"ApplicationConfiguration": encrypted}, RuntimeEnvironment="SQL-1_0"),
+                     "InvalidArgumentException", "encrypted like its input")
     resource = api.create_application(**request, RuntimeEnvironment="SQL-1_0")["ApplicationDetail"]["ApplicationARN"]
+    expect_rejection(lambda: api.update_application(ApplicationName=app.name, CurrentApplicationVersionId=1, ApplicationConfigurationUpdate={
+        "ApplicationEncryptionConfigurationUpdate": {"KeyTypeUpdate": "AWS_OWNED_KEY"}}), "InvalidArgumentException", "encrypted like its input")
     api.tag_resource(ResourceARN=resource, Tags=[{"Key": "team", "Value": "b"}])
     api.untag_resource(ResourceARN=resource, TagKeys=["old"])
     code = CODE.replace("> 1", "> 5")

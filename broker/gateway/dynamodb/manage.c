@@ -202,7 +202,8 @@ static bool has_refused_members(struct call *c)
     for (size_t i = 0; i < sizeof(members) / sizeof(*members); i++) {
         struct bytes json = value_bytes(c->in, members[i]);
         bool is_off = json.size > 2 && json.data[0] == '{' &&
-                      memmem(json.data, json.size, "false", 5) != NULL;
+                      memmem(json.data, json.size, "false", 5) != NULL &&
+                      memmem(json.data, json.size, "KMS", 3) == NULL;
         if (json.size > 2 && !is_off) {
             table_call_refuse(c, VALIDATION,
                               "%s is not served here: tables of this cluster are for leases",
