@@ -1,6 +1,8 @@
 #include "controller/active/breaks.h"
 
 #include "base/stream_name.h"
+#include "lib/iam/github.h"
+#include "lib/iam/rights/rights.h"
 
 static char *text_copy(struct arena *arena, const char *text)
 {
@@ -53,6 +55,19 @@ void compressed_encryption_breaks(struct controller *c, struct breaks *found)
                 "unlike newly encrypted streams it stays compressed, so its sizes can reveal "
                 "something of its records. If the disks have room for it uncompressed, "
                 "set kinesis-compression = unencrypted on the brokers");
+        }
+    }
+}
+
+void github_trust_breaks(struct controller *c, struct breaks *found)
+{
+    const Weir__RightsRow *role;
+    for (size_t i = 0; (role = rights_at(rights_now(c), WEIR__RIGHTS_ROW__KIND__ROLE, i)) != NULL;
+         i++) {
+        if (iam_trusts_all_of_github(role->trust)) {
+            breaks_add(
+                found, "role", role->name, "%s",
+                "everybody on GitHub can assume it, so it will refuse GitHub's tokens; " IAM_GITHUB_ADVICE);
         }
     }
 }

@@ -1,6 +1,7 @@
 /* AssumeRoleWithWebIdentity, from AWS's clients and from native ones. The token is the caller's only
  * credential. */
 #include <stdio.h>
+#include <string.h>
 
 #include "base/cleanup.h"
 #include "controller/active/providers.h"
@@ -8,7 +9,9 @@
 #include "controller/gateway/iam/iam.h"
 #include "controller/gateway/rights.h"
 #include "controller/gateway/roles.h"
+#include "lib/iam/github.h"
 #include "lib/oidc/jwks.h"
+#include "proto/schema/command_version.h"
 #include "proto/schema/site_rules.h"
 
 static void refuse_unsigned(struct iam_call *call, const char *provider, bool is_unreached)
@@ -39,6 +42,8 @@ static bool try_token(struct controller *c, struct session_call *asker, struct i
         if (access_token != NULL) {
             iam_take_user_info(call, &token, response);
         }
+        token.needs_owner = strcmp(token.provider->name, IAM_GITHUB) == 0 &&
+                            command_version_is_known(c, COMMAND_VERSION_9);
         role_assume(c, call, &token);
         return true;
     }

@@ -1,6 +1,6 @@
 # Who may do what: policies, read once and judged for every request.
 weir_library(iam
-    SOURCES actions.c advice.c cases.c claims.c compile.c condition.c decide.c facts.c foreign.c operand.c service.c survey.c template.c
+    SOURCES actions.c advice.c cases.c claims.c compile.c condition.c decide.c facts.c foreign.c github.c operand.c service.c survey.c template.c
     LINK aws base)
 
 # Policies are compiled in controllers and in weirctl too, and must know the actions of every service.

@@ -320,6 +320,12 @@ static bool value_holds(struct judge *judge, const struct condition *condition, 
                                  : found == MATCH_YES;
 }
 
+bool condition_demands_value(const struct condition *condition)
+{
+    return condition->operation->test == TEST_TEXT && !condition->operation->is_negated &&
+           !condition_holds_without(condition);
+}
+
 bool condition_holds_without(const struct condition *condition)
 {
     const struct operation *operation = condition->operation;

@@ -137,5 +137,7 @@ bool judge_expand(struct judge *judge, const struct template *pattern, bool is_f
 
 /* Whether it is true of a request that does not have its key. */
 bool condition_holds_without(const struct condition *condition);
+/* Whether it holds only for a key that is present, and whose text matches one of its values. */
+bool condition_demands_value(const struct condition *condition);
 
 bool judge_conditions(struct judge *judge, const struct statement *statement);

@@ -69,6 +69,12 @@ class Provider(TlsServer):
         self.name = self.url.removeprefix("https://")
         self.arn = f"arn:aws:iam::{ACCOUNT}:oidc-provider/{self.name}"
 
+    def as_github(self):
+        """Takes the name of GitHub's issuer. Register it with --keys, so that the cluster fetches nothing."""
+        self.name = "token.actions.githubusercontent.com"
+        self.url, self.arn = f"https://{self.name}", f"arn:aws:iam::{ACCOUNT}:oidc-provider/{self.name}"
+        return self
+
     def answer(self, request):
         if self.outage:
             return self.outage

@@ -9,7 +9,8 @@ import pytest
 from compat.kinds import Archived, Deliveries, KafkaTopics, SqlState
 from harness import Administrator, Cluster, wait_for
 from harness.base import expect_throughout
-from harness.clients import policy
+from harness.clients import error_of, policy
+from harness.oidc import Provider
 from harness.queue_load import metric
 from harness.two_sites import two_sites
 from old_programs import programs_of, releases
@@ -148,6 +149,21 @@ def test_an_older_standby_keeps_the_way_back_open(bin_dir):
         for name in reversed(sites.processes(sites.b)):
             sites.b.local("restart", name, "--bin", bin_dir)
         wait_for("the way back is closed", 90, lambda: not upgrade.way_back()["possible"])
+
+
+def test_a_role_that_trusts_all_of_github_works_until_the_finish(bin_dir, tmp_path):
+    with Cluster(programs_of(releases()[-1]), controllers=1, deliveries=0, analysts=0, archivists=0) as cluster, \
+            Provider(tmp_path).as_github() as github:
+        upgrade, admin = Upgrade(cluster, bin_dir), Administrator(cluster)
+        github.register(cluster, "--keys", github.key_file())
+        role = admin.iam.create_role(RoleName="deploy", AssumeRolePolicyDocument=github.trust())["Role"]["Arn"]
+        request = {"RoleArn": role, "RoleSessionName": "job", "WebIdentityToken": github.token(sub="repo:stranger/x")}
+        for name in reversed(cluster.names()):
+            upgrade.replace(name, bin_dir)
+        assert ("github_trust", "deploy") in [(row["code"], row["name"]) for row in upgrade.check()["breaks"]]
+        assert admin.sts.assume_role_with_web_identity(**request)["Credentials"]
+        upgrade.ctl("upgrade", "finish")
+        assert error_of(admin.sts.assume_role_with_web_identity, **request) == "AccessDenied"
 
 
 def test_a_break_waits_for_the_operator(bin_dir):

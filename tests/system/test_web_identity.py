@@ -244,6 +244,19 @@ def test_mistakes_in_a_trust_policy_are_named(cluster, admin, provider):
     assert "everybody who has a token" in said and f"{loose} " in said and f"{strict} " not in said
 
 
+def test_a_role_cannot_trust_all_of_github(cluster, admin, tmp_path):
+    with Provider(tmp_path).as_github() as github:
+        github.register(cluster, "--keys", github.key_file())
+        for condition in (None, {"StringEquals": {"aud": AUDIENCE}}, {"StringEquals": {"ref": "refs/heads/main"}}, {"Null": {"sub": "false"}},
+                          *({"StringLike": {"sub": pattern}} for pattern in ("*", "repo:*", "re*", "*:ref:refs/heads/main", ["repo:acme/*", "*"])),
+                          {"StringNotEquals": {"sub": "repo:rival/shop"}}, {"StringEqualsIfExists": {"enterprise_id": "7"}}):
+            assert error_of(create_role, admin=admin, trust=github.trust(condition)) == "MalformedPolicyDocument", condition
+        for condition in {"StringLike": {"sub": "repo:acme/*"}}, {"StringEquals": {"repository": "acme/shop"}}:
+            role = create_role(admin, github.trust(condition))
+            assert assume(admin, role, github.token(sub="repo:acme/shop:ref:refs/heads/main", repository="acme/shop"))["Credentials"]
+        assert error_of(admin.iam.update_assume_role_policy, RoleName=role.split("/")[1], PolicyDocument=github.trust()) == "MalformedPolicyDocument"
+
+
 def test_policies_see_the_subject_and_the_tags_of_a_session(admin, provider, stream):
     tags = {"https://aws.amazon.com/tags": {"principal_tags": {"team": ["shop"]}}, "https://aws.amazon.com/source_identity": "ann@example.com"}
     wanted = {f"{provider.name}:sub": "ann", "aws:FederatedProvider": provider.arn, "aws:PrincipalTag/team": "shop", "aws:SourceIdentity": "ann@example.com"}

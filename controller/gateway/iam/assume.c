@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/minmax.h"
 #include "controller/gateway/iam/internal.h"
+#include "lib/iam/github.h"
 #include "lib/oidc/flow.h"
 
 enum {
@@ -208,6 +209,11 @@ static bool is_admitted(struct iam_call *call, enum access_rule rule, const Weir
 static bool may(struct iam_call *call, enum access_rule rule, const Weir__RightsRow *role,
                 const Weir__RoleSession *session, const struct iam_web_token *token)
 {
+    if (token != NULL && token->needs_owner && role != NULL &&
+        iam_trusts_all_of_github(role->trust)) {
+        return refuse(call, 403, "AccessDenied", "%s",
+                      "The role's trust policy admits everybody on GitHub: " IAM_GITHUB_ADVICE);
+    }
     if (is_admitted(call, rule, role, session, token)) {
         return true;
     }

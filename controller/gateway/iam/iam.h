@@ -74,6 +74,7 @@ struct iam_web_token {
     struct jwt jwt;
     const Weir__RightsRow *provider; /* that it claims to be from */
     const char *audience;
+    bool needs_owner; /* it is GitHub's, and a role that trusts all of GitHub refuses it */
     const struct node *user_info; /* of its subject; or NULL */
     bool lacks_user_info;         /* it was asked in vain, so the groups are unknown */
     /* The first `sure_count` are the supported keys. The rest are the other claims and an unverified

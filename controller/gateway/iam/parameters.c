@@ -7,6 +7,7 @@
 
 #include "controller/gateway/iam/internal.h"
 #include "lib/iam/claims.h"
+#include "lib/iam/github.h"
 
 enum { PAGE_MAX = 1000, PAGE_DEFAULT = 100 };
 
@@ -93,6 +94,10 @@ bool read_document(struct iam_call *call, const char *name, enum iam_kind kind, 
     /* Release 1.1 accepted any condition on a web identity. Without providers that does no harm. */
     if (status == STATUS_OK && kind == IAM_TRUST && rights_count(call->rights, PROVIDER) > 0) {
         status = check_trust(policy, &error);
+    }
+    if (status == STATUS_OK && kind == IAM_TRUST && iam_trusts_all_of_github(*out)) {
+        status = error_set(&error, STATUS_INVALID, "%s",
+                           "the trust policy admits everybody on GitHub: " IAM_GITHUB_ADVICE);
     }
     iam_policy_free(policy);
     return status == STATUS_OK || refuse(call, 400, "MalformedPolicyDocument", "%s", error.text);
