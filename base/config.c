@@ -8,6 +8,7 @@
 #include "base/build.h"
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "base/encoding.h"
 #include "base/nearest.h"
 #include "base/text.h"
 
@@ -175,6 +176,25 @@ static void close_file(FILE **file)
     }
 }
 
+/* Without a byte order mark its bytes stay as they are, since a path need not be UTF-8. */
+static enum status read_decoded(FILE *file, const char *path, struct buf *out, struct error *error)
+{
+    enum { FILE_BYTES_MAX = 16 * 1024 * 1024 };
+    AUTO(encoding_release) struct encoding encoding = {.leaves_checks = true};
+    struct error why;
+    uint8_t piece[4096];
+    for (size_t size; (size = fread(piece, 1, sizeof(piece), file)) > 0;) {
+        if (out->size > FILE_BYTES_MAX || buf_append(out, piece, size) != STATUS_OK) {
+            return error_set(error, STATUS_INVALID, "%s: is too large", path);
+        }
+    }
+    if (ferror(file)) {
+        return error_set(error, STATUS_IO, "%s: cannot be read: %s", path, strerror(errno));
+    }
+    enum status status = encoding_decode_all(&encoding, out, &why);
+    return status == STATUS_OK ? status : error_set(error, status, "%s: %s", path, why.text);
+}
+
 static enum status load_file(struct loader *loader, const char *path)
 {
     AUTO(close_file) FILE *file = fopen(path, "re");
@@ -183,13 +203,16 @@ static enum status load_file(struct loader *loader, const char *path)
                          strerror(errno));
     }
     AUTO(free_pointer) char *line = NULL;
+    AUTO(buf_release) struct buf text = {0};
+    enum status decoded = read_decoded(file, path, &text, loader->error);
+    if (decoded != STATUS_OK || text.size == 0) {
+        return decoded;
+    }
+    AUTO(close_file) FILE *lines = fmemopen(text.data, text.size, "r");
     size_t capacity = 0;
     unsigned number = 0, seen[CONFIG_KEYS_MAX] = {0};
-    for (ssize_t size; (size = getline(&line, &capacity, file)) >= 0;) {
-        if (number++ == 0 && text_is_utf16(bytes_of(line, (size_t)size))) {
-            return error_set(loader->error, STATUS_INVALID, "%s: is UTF-16: save it as UTF-8",
-                             path);
-        }
+    for (ssize_t size; lines != NULL && (size = getline(&line, &capacity, lines)) >= 0;) {
+        number++;
         if (strlen(line) != (size_t)size) {
             return error_set(loader->error, STATUS_INVALID, "%s:%u: has a zero byte", path, number);
         }
@@ -198,10 +221,9 @@ static enum status load_file(struct loader *loader, const char *path)
             return status;
         }
     }
-    if (ferror(file)) {
-        return error_set(loader->error, STATUS_IO, "%s: cannot be read: %s", path, strerror(errno));
-    }
-    return STATUS_OK;
+    return lines != NULL && feof(lines)
+               ? STATUS_OK
+               : error_set(loader->error, STATUS_NO_MEMORY, "out of memory");
 }
 
 static char env_char(char c)

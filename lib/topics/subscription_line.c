@@ -322,10 +322,8 @@ enum status subscription_line_read(struct bytes line, struct subscription_scope 
         status = read_members(&(struct reading){scope, arena, &made->row, error}, root);
         *out = &made->row;
     } else if (status == STATUS_INVALID) { /* the parser's own text would count other lines */
-        status = error_set(error, status, "%s",
-                           text_is_utf16(line)
-                               ? "this is UTF-16: save it as UTF-8"
-                               : "expected one whole JSON object on each line, with no name twice");
+        status = error_set(error, status,
+                           "expected one whole JSON object on each line, with no name twice");
     }
     return arena->failed ? error_set(error, STATUS_NO_MEMORY, "out of memory") : status;
 }

@@ -235,10 +235,10 @@ static bool has_any_price(const struct prices *prices)
     return false;
 }
 
-enum status prices_read(struct bytes file, struct prices *out, struct error *error)
+enum status prices_read(struct bytes file, const char *encoding, struct prices *out,
+                        struct error *error)
 {
-    AUTO(file_text_release) struct file_text text = {0};
-    AUTO(buf_release) struct buf western = {0};
+    AUTO(file_text_release) struct file_text text = {.encoding.name = encoding};
     *out = (struct prices){0};
     if (file.size >= 4 && memcmp(file.data, "PK\3\4", 4) == 0) {
         return error_set(error, STATUS_INVALID, "it is a workbook or an archive: save it as CSV");
@@ -250,6 +250,10 @@ enum status prices_read(struct bytes file, struct prices *out, struct error *err
             file.size = 0;
         }
     }
+    if (text.is_undecodable) {
+        return error_set(error, STATUS_INVALID, "line %d: %s", (int)count_line_ends(text.rest) + 1,
+                         text.failure.text);
+    }
     if (text.failure.status != STATUS_OK) {
         return error_set(error, text.failure.status, "%s", text.failure.text);
     }
@@ -258,9 +262,7 @@ enum status prices_read(struct bytes file, struct prices *out, struct error *err
                          PRICES_BYTES_MAX / 1024);
     }
     (void)file_text_consume(&text, utf8_mark(text.rest));
-    bool is_western =
-        !utf8_is_valid(text.rest) && decode_windows_1252(text.rest, &western) == STATUS_OK;
-    enum status status = read_price_lines(is_western ? buf_bytes(&western) : text.rest, out, error);
+    enum status status = read_price_lines(text.rest, out, error);
     return status != STATUS_OK || has_any_price(out)
                ? status
                : error_set(error, STATUS_INVALID, "it has no line such as shard_hour,0.015");

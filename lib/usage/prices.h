@@ -15,8 +15,9 @@ struct prices {
     char currency[PRICES_CURRENCY_BYTES]; /* may be empty */
 };
 
-/* Reads a file in UTF-8, UTF-16 or Windows-1252. INVALID with "line N: ..."; NO_MEMORY. */
-NODISCARD enum status prices_read(struct bytes file, struct prices *out, struct error *error);
+/* `encoding` is as in base/encoding.h. INVALID with "line N: ..."; NO_MEMORY. */
+NODISCARD enum status prices_read(struct bytes file, const char *encoding, struct prices *out,
+                                  struct error *error);
 
 /* Adds bit N to *unpriced for each unit N that the row has used and the list lacks. */
 double prices_cost(const struct prices *prices, const Weir__UsageRow *row, unsigned *unpriced);

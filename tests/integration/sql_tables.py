@@ -84,8 +84,8 @@ class Tests:
 
     def refused(self):
         commands = (["weir", "sql", "check"], ["weirctl", "sql", "create", "refused"], ["weir", "sql"])
-        for content, words in ((b"id;name\n1;a\n", "COLUMN DELIMITER ';'"), ("id,name\n1,a\n".encode("utf-16"), "UTF-16"),
-                               ("id,name\n1,Köln\n".encode("cp1252"), "Windows-1252: line 2"), (None, "more than 1 GiB")):
+        for content, words in ((b"id;name\n1;a\n", "COLUMN DELIMITER ';'"), ("id,name\n1,a\n".encode("utf-16le"), "--encoding"),
+                               ("id,name\n1,Köln\n".encode("cp1252"), "line 2: the text is not UTF-8"), (None, "more than 1 GiB")):
             with open(self.table, "wb") as file:
                 file.write(content or b"")
                 file.truncate(len(content) if content else 2**30 + 1)

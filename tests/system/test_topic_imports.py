@@ -93,8 +93,8 @@ def test_a_bad_line_is_named_and_nothing_is_imported(cluster, tmp_path):
         said = refusal(cluster, "import", topic, write(tmp_path / "in", http(url), "", line))
         assert "in, line 3: " in said and reason in said
     assert confirmed(cluster, topic) == 0
-    (tmp_path / "in").write_text(json.dumps(http(url)) + "\r\n", encoding="utf-16")
-    assert "save it as UTF-8" in refusal(cluster, "import", topic, str(tmp_path / "in"))
+    (tmp_path / "in").write_text(json.dumps(http(url)) + "\r\n", encoding="utf-16le")
+    assert "--encoding" in refusal(cluster, "import", topic, str(tmp_path / "in"))
     good = write(tmp_path / "in", http(url))
     assert "line 1: Protocol: only queues" in refusal(cluster, "import", new_topic(cluster, ".fifo"), good)
     assert "does not exist" in refusal(cluster, "import", "missing", good)

@@ -11,6 +11,7 @@
 #include "apps/cli/common/confirm.h"
 #include "apps/cli/common/former.h"
 #include "apps/cli/common/help.h"
+#include "apps/cli/common/input.h"
 #include "apps/cli/common/place.h"
 #include "apps/cli/common/profile.h"
 #include "apps/cli/common/usage.h"
@@ -19,6 +20,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/descriptors.h"
+#include "base/encoding.h"
 #include "base/nearest.h"
 
 enum { DEFAULT_TIMEOUT_MS = 30000 };
@@ -456,6 +458,11 @@ static int run(struct program *program, const struct command *command)
     if (strncmp(command->arguments, "QUEUE", 5) == 0 &&
         strchr(program->args.words[own], ':') != NULL) {
         return program_fail(program, WEIR_INVALID, "QUEUE must be a name, not a URL or an ARN");
+    }
+    const char *encoding = args_given(&program->args, INPUT_ENCODING, 0);
+    struct error unknown;
+    if (encoding != NULL && encoding_check_name(encoding, &unknown) != STATUS_OK) {
+        return program_fail(program, WEIR_INVALID, "%s", unknown.text);
     }
     if (!command->offline && program_connect(program, &program->client, &error) != WEIR_OK) {
         return program_error(program, &error);

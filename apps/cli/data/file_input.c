@@ -19,12 +19,15 @@ enum {
 void file_input_init(struct file_input *input, struct values *values, uint8_t delimiter)
 {
     const char *header = values_text(values, "--header"), *path = values_text(values, "--row-path");
+    const char *encoding = values_text(values, "--encoding");
     bool is_wanted = values_text(values, "--rows") != NULL;
     bool is_csv = header != NULL || delimiter != 0;
     bool has_names = header != NULL && header[strspn(header, "0123456789")] != '\0';
     struct stat file;
     values_require(values, is_wanted || (header == NULL && path == NULL),
                    "--header and --row-path need --rows");
+    values_require(values, is_wanted || encoding == NULL,
+                   "--encoding needs --rows: without it, the input's bytes are stored as they are");
     values_require(values, path == NULL || !is_csv,
                    "--row-path is for JSON, but --header and --delimiter are for CSV");
     values_require(values, path == NULL || path_is_valid(bytes_of_string(path)),
@@ -34,6 +37,7 @@ void file_input_init(struct file_input *input, struct values *values, uint8_t de
                   : path != NULL ? FILE_JSON
                                  : FILE_ANY,
         .can_rewind = is_wanted && fstat(STDIN_FILENO, &file) == 0 && S_ISREG(file.st_mode),
+        .encoding = encoding,
         .row_path = path,
         .delimiter = delimiter,
         .header_line = has_names ? 0 : values_number(values, "--header", 1, HEADER_LINE_MAX, 0),

@@ -183,7 +183,7 @@ int run_endpoint_put_policy(struct program *program, const char *const *words)
     const struct node *root;
     int code = EXIT_CODE_OK;
     bool is_none = strcmp(words[1], "none") == 0;
-    if (!is_none && (iam_read_file(words[1], &file, &error) != STATUS_OK ||
+    if (!is_none && (iam_read_file(program, words[1], &file, &error) != STATUS_OK ||
                      buf_append(&file, "", 1) != STATUS_OK)) {
         code = program_fail(program, WEIR_IO, "%s", error.text);
     } else {

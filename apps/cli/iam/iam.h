@@ -24,7 +24,8 @@ void form_begin(struct form_text *form, const char *before, const struct who *wh
 int iam_make_user(struct program *program, const char *name);
 
 /* "-" is standard input. IO, NO_MEMORY, with a sentence. */
-NODISCARD enum status iam_read_file(const char *path, struct buf *out, struct error *error);
+NODISCARD enum status iam_read_file(const struct program *program, const char *path,
+                                    struct buf *out, struct error *error);
 
 /* Sends the form and releases it. The exit code; what went wrong is told. With --json the answer is
  * printed. *out is the answer's tree, in the arena. */

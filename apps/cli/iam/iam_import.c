@@ -427,14 +427,11 @@ int run_iam_import(struct program *program, const char *const *words)
     int code = EXIT_CODE_OK;
     bool json = program->json;
     program->json = false;
-    enum status status = iam_read_file(words[0], &file, &error);
-    struct bytes text = buf_bytes(&file);
-    if (status == STATUS_OK && text_is_utf16(text)) {
-        status = error_set(&error, STATUS_INVALID, "this is UTF-16: save it as UTF-8");
-    } else if (status == STATUS_OK) {
-        status = node_parse(&arena, utf8_unmarked(text), 32, &root, &error);
-    }
+    enum status status = iam_read_file(program, words[0], &file, &error);
     if (status != STATUS_OK) {
+        code = program_fail(program, status == STATUS_INVALID ? WEIR_INVALID : WEIR_IO, "%s",
+                            error.text);
+    } else if ((status = node_parse(&arena, buf_bytes(&file), 32, &root, &error)) != STATUS_OK) {
         code = program_fail(program, status == STATUS_INVALID ? WEIR_INVALID : WEIR_IO, "%s: %s",
                             words[0], error.text);
     } else if (!is_account(root)) {

@@ -51,7 +51,7 @@ static int add_file(struct program *program, const char *option, const char *par
     if (path != NULL && strcmp(path, "none") == 0) {
         form_add(form, parameter, "");
     } else if (path != NULL) {
-        if (iam_read_file(path, &text, &error) != STATUS_OK) {
+        if (iam_read_file(program, path, &text, &error) != STATUS_OK) {
             return program_fail(program, WEIR_INVALID, "%s: %s", option, error.text);
         }
         if (text.size == 0 || memchr(text.data, '\0', text.size) != NULL) {

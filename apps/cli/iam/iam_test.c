@@ -1,25 +1,24 @@
 /* weirctl iam test: policies tried on cases, without a cluster. */
-#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "apps/cli/common/input.h"
 #include "apps/cli/iam/iam.h"
 #include "base/split.h"
+#include "base/text.h"
 #include "lib/iam/cases.h"
 
 enum { FILE_MAX = 256 * 1024 * 1024 };
 
-enum status iam_read_file(const char *path, struct buf *out, struct error *error)
+enum status iam_read_file(const struct program *program, const char *path, struct buf *out,
+                          struct error *error)
 {
-    enum status status = input_read(path, FILE_MAX, out);
-    if (status == STATUS_NOT_FOUND) {
-        return error_set(error, STATUS_IO, "%s cannot be read: %s", path, strerror(errno));
+    enum status status = input_read_text(program, path, FILE_MAX, out, error);
+    if (status == STATUS_OK && out->size >= FILE_MAX) {
+        return error_set(error, STATUS_IO, "%s is longer than 256 MiB", path);
     }
-    if (status == STATUS_IO || out->size == FILE_MAX) {
-        return error_set(error, STATUS_IO, "%s cannot be read, or is longer than 256 MiB", path);
-    }
-    return status == STATUS_OK ? status : error_set(error, status, "%s: out of memory", path);
+    buf_consume(out, utf8_mark(buf_bytes(out)));
+    return status == STATUS_NOT_FOUND ? STATUS_IO : status;
 }
 
 static int print_json(const struct program *program, struct bytes lines, struct iam_tally tally)
@@ -42,7 +41,7 @@ int run_iam_test(struct program *program, const char *const *words)
     struct buf file = {0}, lines = {0};
     struct iam_tally tally = {0};
     struct error error;
-    enum status status = iam_read_file(words[0], &file, &error);
+    enum status status = iam_read_file(program, words[0], &file, &error);
     if (status == STATUS_OK) {
         status = iam_run_cases(buf_bytes(&file), &lines, &tally, &error);
     }

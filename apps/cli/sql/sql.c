@@ -20,15 +20,10 @@ int sql_read_file(const struct program *program, const char *path, struct buf *o
 
 int sql_read_text(const struct program *program, const char *path, size_t most, struct buf *out)
 {
-    enum status status = input_read(path, most, out);
-    if (status == STATUS_NOT_FOUND) {
-        return program_fail(program, WEIR_NOT_FOUND, "%s: %s", path, strerror(errno));
-    }
-    if (status == STATUS_OK && text_is_utf16(buf_bytes(out))) {
-        return program_fail(program, WEIR_INVALID, "%s is UTF-16: save it as UTF-8", path);
-    }
+    struct error error;
+    enum status status = input_read_text(program, path, most, out, &error);
     return status == STATUS_OK ? EXIT_CODE_OK
-                               : program_fail(program, WEIR_IO, "%s cannot be read", path);
+                               : program_fail(program, (enum weir_status)status, "%s", error.text);
 }
 
 static void print_messages(const char *path, struct bytes code, const struct sql_errors *messages)
@@ -122,8 +117,9 @@ void table_files_release(struct table_files *tables)
 }
 
 /* Unless it is OK, an error was added; or a warning, when the file may lack and does. */
-static enum status read_table(const char *path, struct plan *plan, size_t number, bool may_lack,
-                              struct buf *out, struct sql_errors *errors)
+static enum status read_table(const struct program *program, const char *path, struct plan *plan,
+                              size_t number, bool may_lack, struct buf *out,
+                              struct sql_errors *errors)
 {
     const struct plan_table *table = &plan->tables[number];
     const char *slash = strrchr(path, '/');
@@ -134,12 +130,15 @@ static enum status read_table(const char *path, struct plan *plan, size_t number
                    !slash && bytes_equal(table->file, bytes_of("-", 1)) ? "./" : "",
                    (int)table->file.size, (const char *)table->file.data);
     struct stat about;
+    struct error error;
     bool is_large = stat(full, &about) == 0 && about.st_size > TABLE_BYTES_MAX;
-    enum status status = is_large ? STATUS_OK : input_read(full, (size_t)TABLE_BYTES_MAX + 1, out);
+    enum status status =
+        is_large ? STATUS_OK
+                 : input_read_text(program, full, (size_t)TABLE_BYTES_MAX + 1, out, &error);
     if (status == STATUS_NOT_FOUND && may_lack) {
         plan_warn(plan, table->place, NULL, "%s was not checked: %s", full, strerror(errno));
     } else if (status != STATUS_OK) {
-        sql_error_add(errors, table->place, NULL, "%s cannot be read: %s", full, strerror(errno));
+        sql_error_add(errors, table->place, NULL, "%s", error.text);
     } else if (is_large || out->size > TABLE_BYTES_MAX) {
         sql_error_add(errors, table->place, NULL,
                       "%s has more than 1 GiB, which is the most for a reference table", full);
@@ -148,8 +147,8 @@ static enum status read_table(const char *path, struct plan *plan, size_t number
     return status;
 }
 
-static int read_tables(const char *path, struct bytes code, struct plan *plan, bool may_lack,
-                       struct table_files *out, struct json *json)
+static int read_tables(const struct program *program, const char *path, struct bytes code,
+                       struct plan *plan, bool may_lack, struct table_files *out, struct json *json)
 {
     struct sql_errors errors = {0};
     int exit_code = EXIT_CODE_FAILED;
@@ -159,7 +158,7 @@ static int read_tables(const char *path, struct bytes code, struct plan *plan, b
     }
     for (size_t i = 0; i < plan->table_count; i++) {
         plan->warnings.count = 0; /* those so far were printed */
-        enum status status = read_table(path, plan, i, may_lack, &out->files[i], &errors);
+        enum status status = read_table(program, path, plan, i, may_lack, &out->files[i], &errors);
         exit_code = status == STATUS_NOT_FOUND && !may_lack ? EXIT_CODE_NOT_FOUND : exit_code;
         if (status == STATUS_OK) {
             out->texts[i] = buf_bytes(&out->files[i]);
@@ -171,10 +170,10 @@ static int read_tables(const char *path, struct bytes code, struct plan *plan, b
     return errors.count == 0 ? EXIT_CODE_OK : exit_code;
 }
 
-int sql_read_tables(const char *path, struct bytes code, struct plan *plan, bool may_lack,
-                    struct table_files *out)
+int sql_read_tables(const struct program *program, const char *path, struct bytes code,
+                    struct plan *plan, bool may_lack, struct table_files *out)
 {
-    return read_tables(path, code, plan, may_lack, out, NULL);
+    return read_tables(program, path, code, plan, may_lack, out, NULL);
 }
 
 /* ---- check and explain ---- */
@@ -208,8 +207,8 @@ int run_sql_check(struct program *program, const char *const *words)
     json_object_begin(&json, NULL);
     json_array_begin(&json, "messages");
     report(words[0], buf_bytes(&code), plan ? &plan->warnings : &errors, to);
-    exit_code =
-        plan ? read_tables(words[0], buf_bytes(&code), plan, true, &tables, to) : EXIT_CODE_FAILED;
+    exit_code = plan ? read_tables(program, words[0], buf_bytes(&code), plan, true, &tables, to)
+                     : EXIT_CODE_FAILED;
     plan_free(plan);
     json_array_end(&json);
     json_object_end(&json);
@@ -269,7 +268,7 @@ static bool replay_file(struct replay *replay, FILE *file, bool *out_has_memory)
         const uint8_t *end = memrchr(text.data + text.size, '\n', size);
         text.size += size;
         size_t whole = size == 0 ? text.size : end ? (size_t)(end - text.data) + 1 : 0;
-        if (whole > 0 && !replay_lines(replay, bytes_of(text.data, whole))) {
+        if (whole > 0 && !replay_lines(replay, utf8_unmarked(bytes_of(text.data, whole)))) {
             return false;
         }
         buf_consume(&text, whole);
@@ -288,10 +287,11 @@ int run_sql_replay(struct program *program, const char *const *words)
     if (exit_code != EXIT_CODE_OK) {
         return exit_code;
     }
-    FILE *file = strcmp(words[1], "-") == 0 ? stdin : fopen(words[1], "rb");
-    if (!file) {
+    AUTO(input_close) FILE *file = NULL;
+    struct error error;
+    if (input_open_text(program, words[1], &file, &error) != STATUS_OK) {
         plan_free(plan);
-        return program_fail(program, WEIR_NOT_FOUND, "%s: %s", words[1], strerror(errno));
+        return program_fail(program, (enum weir_status)error.status, "%s", error.text);
     }
     struct replay *replay = replay_new(plan, &limits, write_lines, NULL);
     bool has_memory = replay != NULL;
@@ -303,8 +303,5 @@ int run_sql_replay(struct program *program, const char *const *words)
     }
     replay_free(replay);
     plan_free(plan);
-    if (file != stdin) {
-        (void)fclose(file);
-    }
     return exit_code;
 }

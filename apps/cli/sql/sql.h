@@ -32,8 +32,8 @@ void table_files_release(struct table_files *tables);
 
 /* Reads them from beside the application's file, tries them, and prints errors and warnings. With
  * `may_lack` a file that is not there is only a warning. The exit code. */
-int sql_read_tables(const char *path, struct bytes code, struct plan *plan, bool may_lack,
-                    struct table_files *out);
+int sql_read_tables(const struct program *program, const char *path, struct bytes code,
+                    struct plan *plan, bool may_lack, struct table_files *out);
 
 /* --memory and --disk; the exit code. */
 int sql_limits(const struct program *program, struct task_limits *out);

@@ -183,7 +183,7 @@ static int make_body(struct program *program, const struct sql_source *source,
                   program, WEIR_INVALID,
                   "%s: there is no CREATE OUTPUT: its rows would go nowhere; or write CREATE STREAM s WITH ('stream' = 'name') AS SELECT …",
                   source->path)
-            : sql_read_tables(source->path, source->code, plan, false, &tables);
+            : sql_read_tables(program, source->path, source->code, plan, false, &tables);
     struct definition_body body = *old;
     body.sql = source->code;
     body.table_count = plan->table_count;

@@ -398,7 +398,7 @@ int sql_run(struct program *program, const char *path, struct bytes code)
     }
     AUTO(table_files_release) struct table_files tables = {0};
     int exit_code = plan->input_count > 0
-                        ? sql_read_tables(path, code, plan, false, &tables)
+                        ? sql_read_tables(program, path, code, plan, false, &tables)
                         : program_fail(program, WEIR_INVALID, "%s reads no stream", path);
     if (args_given(&program->args, "--dry-run", 0) != NULL) {
         plan->output_count = 0;

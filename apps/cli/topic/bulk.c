@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "apps/cli/common/input.h"
 #include "apps/cli/topic/topic.h"
 #include "base/array.h"
 #include "base/cleanup.h"
@@ -175,8 +176,14 @@ static int check_file(struct import *im)
         return program_fail(b->calls.program, WEIR_INVALID,
                             "%s is not a regular file, and an import reads it twice", b->path);
     }
-    b->file = fopen(b->path, "re");
-    if (b->file == NULL || fstat(fileno(b->file), &facts) != 0) {
+    struct error error;
+    if (input_open_text(b->calls.program, b->path, &b->file, &error) != STATUS_OK) {
+        return error.status == STATUS_NOT_FOUND
+                   ? fail_with_file(b)
+                   : program_fail(b->calls.program, (enum weir_status)error.status, "%s",
+                                  error.text);
+    }
+    if (fstat(fileno(b->file), &facts) != 0) {
         return fail_with_file(b);
     }
     AUTO(free_pointer) char *text = NULL;

@@ -89,11 +89,13 @@ static const struct prices *read_price_list(struct values *values, struct prices
     struct error error;
     const char *path = values_text(values, "--prices");
     path = path != NULL ? path : getenv("WEIR_PRICES");
+    const char *encoding = values_text(values, INPUT_ENCODING);
     if (path == NULL || path[0] == '\0') {
+        values_require(values, encoding == NULL, "--encoding needs a price list");
         return NULL;
     }
     enum status status = input_read(path, (size_t)4 * PRICES_BYTES_MAX, &file);
-    status = status == STATUS_OK ? prices_read(buf_bytes(&file), out, &error)
+    status = status == STATUS_OK ? prices_read(buf_bytes(&file), encoding, out, &error)
                                  : error_set(&error, status, "%s", strerror(errno));
     values_require(values, status == STATUS_OK, "the price list %s: %s", path,
                    status == STATUS_OK ? "" : error.text);

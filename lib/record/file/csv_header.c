@@ -396,13 +396,8 @@ static bool take_header_line(struct file_reader *reader, struct bytes sample,
     out->line = count_line_ends(bytes_of(sample.data, offset)) + 1;
     reader->rows_offset = offset + header.size;
     if (!utf8_is_valid(header)) {
-        if (!has_options || decode_windows_1252(header, &reader->recoded) != STATUS_OK) {
-            (void)file_reject(out, FILE_FAILED, "the header is not UTF-8: convert it with iconv");
-            return false;
-        }
-        header = buf_bytes(&reader->recoded);
-        reader->has_windows_1252 = true;
-        file_note(reader, "line %" PRIu64 NOTE_OF_WINDOWS_1252, out->line);
+        (void)file_reject(out, FILE_FAILED, "the header is not UTF-8");
+        return false;
     }
     if (at > 0) {
         file_note(reader, "line %" PRIu64 " is the header: the lines above it are skipped",

@@ -47,26 +47,6 @@ static void observe_sample(struct file_reader *reader)
     values_decide(reader);
 }
 
-/* Splits a row that is not UTF-8 again, as Windows-1252. False: it is neither. */
-static bool recode(struct file_reader *reader, const struct file_row *row)
-{
-    if (utf8_is_valid(row->data)) {
-        reader->has_utf8 = reader->has_utf8 || utf8_length(row->data) < (int64_t)row->data.size;
-        return true;
-    }
-    if (reader->has_utf8 || reader->options.note == NULL ||
-        reader->text.encoding != ENCODING_BYTES ||
-        decode_windows_1252(row->data, &reader->recoded) != STATUS_OK) {
-        return false;
-    }
-    if (!reader->has_windows_1252) {
-        reader->has_windows_1252 = true;
-        file_note(reader, "line %" PRIu64 NOTE_OF_WINDOWS_1252, row->line);
-    }
-    (void)csv_line_split(reader, buf_bytes(&reader->recoded));
-    return true;
-}
-
 static enum file_event write_line(struct file_reader *reader, const struct csv_line *line,
                                   struct file_row *out)
 {
@@ -77,8 +57,8 @@ static enum file_event write_line(struct file_reader *reader, const struct csv_l
         return file_reject(out, FILE_BAD_ROW, "the row has %zu field%s instead of %zu", line->count,
                            line->count == 1 ? "" : "s", reader->count);
     }
-    if (!recode(reader, out)) {
-        return file_reject(out, FILE_BAD_ROW, "the row is not UTF-8: convert the file with iconv");
+    if (!utf8_is_valid(out->data)) {
+        return file_reject(out, FILE_BAD_ROW, "the row is not UTF-8");
     }
     json_object_begin(&reader->row, NULL);
     for (size_t i = 0; i < reader->count; i++) {
@@ -140,7 +120,7 @@ static enum file_event next_line(struct file_reader *reader, struct file_row *ou
             break;
         }
         out->data = file_text_consume(text, line.size);
-        if (reader->is_surveying) {
+        if (reader->pass == PASS_SURVEY) {
             observe_line(reader, &line, out->line);
         } else if (line.wrong != NULL || (line.filled > 0 && !repeats_header(reader, &line))) {
             return write_line(reader, &line, out);
@@ -165,14 +145,15 @@ enum file_event csv_rows_next(struct file_reader *reader, struct file_row *out)
         }
         if (!reader->is_format_given && has_json_below(text->rest)) {
             reader->options.format = FILE_JSON;
-            return json_rows_next(reader, out);
+            return file_next_json(reader, out);
         }
         if (!csv_header_find(reader, text->rest, out)) {
             return FILE_FAILED;
         }
         (void)file_text_consume(text, reader->rows_offset);
-        reader->is_surveying = reader->options.can_rewind && !text->is_over;
-        if (!reader->is_surveying) {
+        if (reader->options.can_rewind && !text->is_over) {
+            reader->pass = PASS_SURVEY;
+        } else {
             observe_sample(reader);
         }
     }

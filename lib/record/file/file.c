@@ -7,6 +7,12 @@
 #include "lib/record/file/internal.h"
 #include "lib/record/scan.h"
 
+static void begin_text(struct file_reader *reader)
+{
+    reader->text.encoding.name = reader->options.encoding;
+    reader->text.encoding.leaves_checks = reader->options.note == NULL;
+}
+
 struct file_reader *file_reader_new(const struct file_options *options)
 {
     struct file_reader *reader = calloc(1, sizeof(*reader));
@@ -14,6 +20,7 @@ struct file_reader *file_reader_new(const struct file_options *options)
         reader->options = *options;
         reader->row.compact = true;
         reader->is_format_given = options->format != FILE_ANY;
+        begin_text(reader);
     }
     return reader;
 }
@@ -25,7 +32,6 @@ void file_reader_free(struct file_reader *reader)
         json_release(&reader->row);
         arena_release(&reader->arena);
         arena_release(&reader->scratch);
-        buf_release(&reader->recoded);
         free(reader->fields);
         free(reader);
     }
@@ -81,6 +87,21 @@ static enum file_format format_of(struct bytes text, bool is_over)
     return next == '{' || (is_array && isalpha(next) == 0) ? FILE_JSON : FILE_CSV;
 }
 
+enum file_event file_next_json(struct file_reader *reader, struct file_row *out)
+{
+    struct file_text *text = &reader->text;
+    if (reader->pass == PASS_FIRST && reader->options.can_rewind) {
+        reader->pass = PASS_SURVEY;
+    }
+    if (reader->pass != PASS_SURVEY) {
+        return json_rows_next(reader, out);
+    }
+    /* A CR stays for the LF that may follow, so that both count as one line end. */
+    bool ends_with_cr = text->rest.size > 0 && text->rest.data[text->rest.size - 1] == '\r';
+    (void)file_text_consume(text, text->rest.size - ends_with_cr);
+    return text->is_over ? FILE_END : FILE_NEEDS_INPUT;
+}
+
 static enum file_event next_in_window(struct file_reader *reader, struct file_row *out)
 {
     enum file_format *format = &reader->options.format;
@@ -91,7 +112,7 @@ static enum file_event next_in_window(struct file_reader *reader, struct file_ro
     if (reader->abandoned != NULL) {
         return file_reject(out, FILE_FAILED, "%s", reader->abandoned);
     }
-    return *format == FILE_JSON  ? json_rows_next(reader, out)
+    return *format == FILE_JSON  ? file_next_json(reader, out)
            : *format == FILE_CSV ? csv_rows_next(reader, out)
                                  : FILE_NEEDS_INPUT;
 }
@@ -117,6 +138,8 @@ static enum file_event next_in_file(struct file_reader *reader, struct file_row 
         }
         if (!file_text_extend(text)) {
             out->error = text->failure;
+            out->line =
+                text->is_undecodable ? text->lines + count_line_ends(text->rest) + 1 : out->line;
             return text->failure.status == STATUS_OK ? FILE_NEEDS_INPUT : FILE_FAILED;
         }
     }
@@ -131,10 +154,13 @@ enum file_event file_next(struct file_reader *reader, struct file_row *out)
     if (reader->row.failed || reader->arena.failed || reader->scratch.failed) {
         event = file_reject(out, FILE_FAILED, "out of memory");
         out->error.status = STATUS_NO_MEMORY;
-    } else if (reader->is_surveying && event != FILE_NEEDS_INPUT) {
-        values_decide(reader); /* the second pass reports any failure, after the rows before it */
+    } else if (reader->pass == PASS_SURVEY && event != FILE_NEEDS_INPUT &&
+               !reader->text.is_undecodable) {
+        values_decide(
+            reader); /* the second pass reports other failures, after the rows before them */
         file_text_release(&reader->text);
-        reader->is_surveying = false;
+        begin_text(reader);
+        reader->pass = PASS_SECOND;
         reader->skip = reader->rows_offset;
         event = FILE_REWIND;
     }

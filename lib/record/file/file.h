@@ -18,6 +18,7 @@ enum file_format { FILE_ANY, FILE_JSON, FILE_CSV };
 struct file_options {
     enum file_format format;
     bool can_rewind;
+    const char *encoding; /* see base/encoding.h */
     const char *row_path; /* of JSON: the array that has the rows, as in path.h */
     uint8_t delimiter;
     uint64_t header_line; /* from 1 */
@@ -26,7 +27,9 @@ struct file_options {
     const struct columns *columns;
     bool keeps_text;     /* fields without one of `columns` get no type */
     bool is_by_position; /* the CSV has no header, and a field for each of `columns` */
-    /* Is told what was skipped or assumed. If NULL, no title is skipped, and no other encoding, decimal comma or order of day and month is assumed. */
+    /* Is told what was skipped or assumed. If NULL, the file is a record: no title is skipped, no
+     * decimal comma or order of day and month is assumed, and text that is not UTF-8 fails only its
+     * row. Otherwise such text ends the file, with `can_rewind` before the first row. */
     void (*note)(void *context, const char *text);
     void *context;
 };
@@ -35,7 +38,7 @@ enum file_event {
     FILE_ROW,
     FILE_BAD_ROW,     /* reading goes on after it */
     FILE_NEEDS_INPUT, /* call file_feed() or file_pause() */
-    FILE_REWIND,      /* the types are known now: feed the file again from its first byte */
+    FILE_REWIND,      /* the file has been surveyed: feed it again from its first byte */
     FILE_END,
     FILE_FAILED, /* the rest cannot be read; the error is INVALID or NO_MEMORY */
 };

@@ -42,12 +42,16 @@ struct csv_line {
 
 enum json_place { JSON_AT_TOP, JSON_AT_ELEMENT, JSON_AFTER_PATH };
 
+/* A file that can be read twice is first surveyed, for its encoding and the types of CSV. */
+enum file_pass { PASS_FIRST, PASS_SURVEY, PASS_SECOND };
+
 struct file_reader {
     struct file_options options; /* the format and the delimiter are filled in */
     struct file_text text;
     struct json row;
     struct arena arena;   /* lives as long as the reader */
     struct arena scratch; /* of one row */
+    enum file_pass pass;
     bool is_paused;
     bool is_format_given;
     const char *abandoned; /* why */
@@ -60,16 +64,11 @@ struct file_reader {
     size_t count, named;        /* columns; the number of the last one that has a heading */
     struct bytes header;
     size_t rows_offset, skip; /* bytes before the first row; those that are still to be skipped */
-    bool is_surveying;        /* the first of two passes */
     bool has_short_rows;      /* the writer left out empty fields at the end */
     bool is_spaced;           /* a space follows each delimiter, and is not part of the field */
-    bool has_utf8, has_windows_1252, has_repeated_header;
-    struct buf recoded;
+    bool has_repeated_header;
     struct bytes *fields;
 };
-
-#define NOTE_OF_WINDOWS_1252 \
-    " is not UTF-8: assuming Windows-1252; convert other encodings with iconv"
 
 /* file.c */
 void file_note(const struct file_reader *reader, const char *format, ...)
@@ -77,6 +76,8 @@ void file_note(const struct file_reader *reader, const char *format, ...)
 /* Sets the row's error, and returns the event. */
 enum file_event file_reject(struct file_row *row, enum file_event event, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+/* json_rows_next(), after the survey if there is one. */
+enum file_event file_next_json(struct file_reader *reader, struct file_row *out);
 
 /* json_rows.c and csv_rows.c. FILE_NEEDS_INPUT: the text must be extended. */
 enum file_event json_rows_next(struct file_reader *reader, struct file_row *out);

@@ -154,7 +154,7 @@ static enum file_event read_json_row(struct file_reader *reader, struct file_row
     }
     out->data = file_text_consume(text, value.size);
     if (!utf8_is_valid(value)) {
-        return file_reject(out, FILE_BAD_ROW, "the row is not UTF-8: convert the file with iconv");
+        return file_reject(out, FILE_BAD_ROW, "the row is not UTF-8");
     }
     reader->advice = json_rows_advice(reader, value);
     out->data = on_one_line(reader, value);

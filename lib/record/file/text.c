@@ -1,14 +1,13 @@
 #include "lib/record/file/text.h"
 
-#include "base/text.h"
-
-enum { MAGIC_BYTES = 4, UTF8_BYTES_MAX = 4 };
+enum { MAGIC_BYTES = 4 };
 
 void file_text_release(struct file_text *text)
 {
     buf_release(&text->fed);
     buf_release(&text->unpacked);
     buf_release(&text->decoded);
+    encoding_release(&text->encoding);
     gzip_stream_free(text->gzip);
     *text = (struct file_text){0};
 }
@@ -32,88 +31,6 @@ void file_text_feed(struct file_text *text, struct bytes piece)
     }
 }
 
-/* ---- encodings ---- */
-
-/* The buffer has room. */
-static void append_utf8(struct buf *out, uint32_t code)
-{
-    static const uint8_t leads[] = {0, 0xc0, 0xe0, 0xf0};
-    int more = (code >= 0x80) + (code >= 0x800) + (code >= 0x10000);
-    out->data[out->size++] = (uint8_t)(leads[more] | code >> 6 * more);
-    while (more-- > 0) {
-        out->data[out->size++] = (uint8_t)(0x80 | (code >> 6 * more & 0x3f));
-    }
-}
-
-enum status decode_windows_1252(struct bytes text, struct buf *out)
-{
-    enum { RUN_MAX = 3 }; /* other alphabets have whole words beyond ASCII */
-    static const uint16_t from_0x80[] = u"€\0‚ƒ„…†‡ˆ‰Š‹Œ\0Ž\0\0‘’“”•–—˜™š›œ\0žŸ";
-    out->size = 0;
-    if (buf_reserve(out, UTF8_BYTES_MAX * text.size) != STATUS_OK) {
-        return STATUS_NO_MEMORY;
-    }
-    for (size_t i = 0, run = 0; i < text.size; i++) {
-        uint8_t byte = text.data[i];
-        uint32_t code = byte >= 0x80 && byte < 0xa0 ? from_0x80[byte - 0x80] : byte;
-        run = byte < 0x80 ? 0 : run + 1;
-        if (code == 0 || run > RUN_MAX) {
-            return STATUS_INVALID;
-        }
-        append_utf8(out, code);
-    }
-    return STATUS_OK;
-}
-
-/* Returns the bytes used. Half a surrogate pair becomes invalid UTF-8, which fails its row. */
-static size_t decode_utf16(struct bytes from, bool is_little, struct buf *out)
-{
-    size_t at = 0;
-    for (; at + 2 <= from.size; at += 2) {
-        const uint8_t *unit = from.data + at;
-        uint32_t code = (uint32_t)unit[is_little] << 8 | unit[!is_little];
-        bool is_pair = (code & 0xfc00) == 0xd800;
-        if (is_pair && at + 4 > from.size) {
-            break;
-        }
-        if (is_pair && (unit[2 + is_little] & 0xfc) == 0xdc) {
-            code = 0x10000 +
-                   ((code & 0x3ff) << 10 | (unit[2 + is_little] & 3U) << 8 | unit[2 + !is_little]);
-            at += 2;
-        }
-        append_utf8(out, code);
-    }
-    return at;
-}
-
-static void detect_encoding(struct file_text *text)
-{
-    static const struct {
-        const char *magic, *why;
-    } others[] = {
-        {"\x28\xb5\x2f\xfd", "the file is compressed with zstd: pipe it through zstdcat"},
-        {"\3757zX", "the file is compressed with xz: pipe it through xzcat"},
-        {"BZh9", "the file is compressed with bzip2: pipe it through bzcat"},
-        {"PK\3\4", "this is a ZIP file or a workbook: unpack it, or save it as CSV"},
-        {"\xd0\xcf\x11\xe0", "this is a workbook: save it as CSV"},
-    };
-    uint8_t first[MAGIC_BYTES] = {1, 1, 1, 1};
-    for (size_t i = 0; i < MAGIC_BYTES && i < text->unpacked.size; i++) {
-        first[i] = text->unpacked.data[i];
-    }
-    for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++) {
-        if (memcmp(first, others[i].magic, MAGIC_BYTES) == 0) {
-            fail_text(text, STATUS_INVALID, others[i].why);
-            text->unpacked.size = 0;
-        }
-    }
-    bool is_little = memcmp(first, "\xff\xfe", 2) == 0 || (first[1] == 0 && first[3] == 0);
-    bool is_big = memcmp(first, "\xfe\xff", 2) == 0 || (first[0] == 0 && first[2] == 0);
-    text->encoding = is_little ? ENCODING_UTF16_LE : is_big ? ENCODING_UTF16_BE : ENCODING_BYTES;
-}
-
-/* ---- the window ---- */
-
 /* From `fed` to `unpacked`. False: nothing has moved. */
 static bool unpack_some(struct file_text *text)
 {
@@ -130,19 +47,20 @@ static bool unpack_some(struct file_text *text)
 }
 
 /* From `unpacked` to `rest`. */
-static void decode_some(struct file_text *text)
+static void decode_some(struct file_text *text, bool is_last)
 {
     struct buf *to = &text->decoded;
-    size_t used = text->unpacked.size;
+    struct bytes from = buf_bytes(&text->unpacked);
+    struct error why;
     buf_consume(to, to->size - text->rest.size);
-    if (buf_reserve(to, 2 * used + 1) != STATUS_OK) {
-        fail_text(text, STATUS_NO_MEMORY, "");
-    } else if (text->encoding != ENCODING_BYTES) {
-        used = decode_utf16(buf_bytes(&text->unpacked), text->encoding == ENCODING_UTF16_LE, to);
-    } else {
-        status_ignore(buf_append(to, text->unpacked.data, used), "there is room");
+    enum status status = buf_reserve(to, 1); /* `rest` is never NULL */
+    status =
+        status == STATUS_OK ? encoding_decode(&text->encoding, &from, is_last, to, &why) : status;
+    if (status != STATUS_OK) {
+        text->is_undecodable = text->failure.status == STATUS_OK && status == STATUS_INVALID;
+        fail_text(text, status, why.text);
     }
-    buf_consume(&text->unpacked, used);
+    buf_consume(&text->unpacked, text->unpacked.size - from.size);
     text->rest = buf_bytes(to);
 }
 
@@ -161,17 +79,10 @@ bool file_text_extend(struct file_text *text)
     if (is_drained && !text->is_all_fed) {
         return false;
     }
-    if (text->encoding == ENCODING_UNKNOWN && (is_drained || text->unpacked.size >= MAGIC_BYTES)) {
-        detect_encoding(text);
-    }
-    if (text->encoding != ENCODING_UNKNOWN) {
-        decode_some(text);
-    }
     if (is_drained && text->gzip != NULL && !gzip_stream_is_complete(text->gzip)) {
         fail_text(text, STATUS_INVALID, "the gzip data is cut off");
-    } else if (is_drained && text->unpacked.size > 0) {
-        fail_text(text, STATUS_INVALID, "the file ends within a character of UTF-16");
     }
+    decode_some(text, is_drained);
     text->is_over = is_drained && text->failure.status == STATUS_OK;
     return true;
 }

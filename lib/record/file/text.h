@@ -1,21 +1,21 @@
-/* The bytes of a file as a moving window of text: gzip is unpacked, and UTF-16 becomes UTF-8. Pure. */
+/* The bytes of a file as a moving window of text: gzip is unpacked, and the result decoded. Pure. */
 #pragma once
 
+#include "base/encoding.h"
 #include "lib/gzip/gzip.h"
 
-enum file_encoding { ENCODING_UNKNOWN, ENCODING_BYTES, ENCODING_UTF16_LE, ENCODING_UTF16_BE };
-
-/* A zeroed struct is at the beginning of a file. */
+/* A zeroed struct, with the settings of `encoding`, is at the beginning of a file. */
 struct file_text {
     struct bytes rest;    /* has been decoded and not yet consumed */
     uint64_t lines;       /* line ends before `rest` */
     bool is_over;         /* the file ends with `rest` */
     struct error failure; /* why nothing after `rest` can be decoded */
+    bool is_undecodable;  /* that failure is about the encoding */
 
     struct buf fed, unpacked, decoded;
     size_t fed_used;
     struct gzip_stream *gzip;
-    enum file_encoding encoding;
+    struct encoding encoding;
     bool has_begun, is_all_fed;
 };
 
@@ -29,7 +29,3 @@ struct bytes file_text_consume(struct file_text *text, size_t size);
 uint64_t count_line_ends(struct bytes text);
 /* With its LF, CRLF or CR. */
 size_t first_line_size(struct bytes text);
-
-/* Replaces the contents of *out by the text in UTF-8. INVALID: it does not look like a Western
- * language in Windows-1252. NO_MEMORY. */
-NODISCARD enum status decode_windows_1252(struct bytes text, struct buf *out);

@@ -159,6 +159,24 @@ TEST(a_file_of_windows_reads_as_any_other)
     assert_int_equal(unlink(path), 0);
 }
 
+TEST(a_byte_order_mark_names_the_encoding)
+{
+    static const char text[] = "\xff\xfe"
+                               "d\0a\0t\0a\0-\0d\0i\0r\0=\0\xe4\0\r\0\n\0";
+    char line[128];
+    struct attempt attempt;
+    write_file("");
+    FILE *file = fopen(path, "w");
+    assert_int_equal(fwrite(text, sizeof(text) - 1, 1, file), 1);
+    assert_int_equal(fclose(file), 0);
+    (void)snprintf(line, sizeof(line), "p --config %s", path);
+    load(&attempt, &spec, line);
+    assert_int_equal(attempt.status, STATUS_OK);
+    assert_string_equal(attempt.settings.data_dir, "ä");
+    config_release(&spec, &attempt.settings);
+    assert_int_equal(unlink(path), 0);
+}
+
 TEST(mistakes_in_a_file_name_place_and_key)
 {
     expect_file_error("port = 1\nsegmentsize = 3\n",

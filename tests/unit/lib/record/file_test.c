@@ -29,6 +29,7 @@ static void read_in_pieces(struct file_options options, struct bytes file, size_
         for (size_t i = 0; event == FILE_ROW && i < row.data.size; i++) {
             (void)fputc(row.data.data[i] == '"' ? '\'' : row.data.data[i], out);
         }
+        at = event == FILE_REWIND ? 0 : at;
         if (event == FILE_NEEDS_INPUT) {
             size_t size = min_u64(piece, file.size - at);
             file_feed(reader, bytes_of(file.data + at, size));
@@ -161,13 +162,41 @@ TEST(the_array_that_has_the_rows_is_named)
     assert_string_equal(notes, "");
 }
 
-TEST(other_encodings_are_converted_or_named)
+#define NOT_UTF8(line) \
+    "!<" #line         \
+    ": the text is not UTF-8: give its encoding, such as --encoding windows-1252 or --encoding utf-16le>"
+
+TEST(a_mark_or_the_caller_names_the_encoding)
 {
     assert_rows("\xff\xfek\0\n\0\xe4\0\x3d\xd8\x00\xde", "{'k':'ä😀'}");
-    assert_rows("k,n\nK\xf6ln \x80,1\n", "{'k':'Köln €','n':1}");
-    assert_non_null(strstr(notes, "Windows-1252"));
-    assert_rows("k,n\n\xcc\xee\xf1\xea\xe2\xe0,1\n",
-                "<2: the row is not UTF-8: convert the file with iconv>");
+    assert_rows("\xfe\xff\0k\0\n\0\xe4", "{'k':'ä'}");
+    assert_rows("\xff\xfe\0\0k\0\0\0\n\0\0\0\xe4\0\0\0", "{'k':'ä'}");
+    assert_with(.encoding = "windows-1250", "k\n\xa3\xf3\x64\x9f\n", "{'k':'Łódź'}");
+    assert_with(.encoding = "windows-1250", "\xef\xbb\xbfk\nŁódź\n", "{'k':'Łódź'}");
+    assert_with(.encoding = "utf-16be", "\0{\0\"\0k\0\"\0:\0001\0}", "{'k':1}");
+    assert_with(.encoding = "cp932", "{\"k\":\"\x95\x5c\"}",
+                "{'k':'表'}"); /* ends like a backslash */
+    assert_with(.encoding = "windows-1258", "k\nHa", "{'k':'Ha'}");
+}
+
+TEST(no_encoding_is_guessed)
+{
+    assert_rows("k,n\na,1\nb,2\nK\xf6ln,3\nc,4\n", TWO NOT_UTF8(4));
+    assert_rows("k,n\nK\xf6ln,3\n", NOT_UTF8(2));
+    assert_rows("k,n\na,1\nb,2\nK\xc3", TWO NOT_UTF8(4));
+    assert_rows("k\0\n\0a\0", NOT_UTF8(1));
+    assert_rows("\x38\x04\n\0\x3c\x04", NOT_UTF8(2));
+    assert_with(.encoding = "windows-1252", "k,n\na,1\nb,2\n\x81,3\n",
+                TWO "!<4: the text is not windows-1252, which --encoding says>");
+    assert_rows("\xff\xfek\0\n\0\x3d\xd8",
+                "!<2: the text is not UTF-16LE, which its byte order mark says>");
+}
+
+TEST(a_file_that_can_be_read_twice_is_refused_before_its_first_row)
+{
+    assert_with(.can_rewind = true, "k,n\r\na,1\r\nK\xf6ln,3\r\n", NOT_UTF8(3));
+    assert_with(.can_rewind = true, "{\"k\":1}\r\n{\"k\":2}\r\n{\"k\":\"\xf6\"}\r\n", NOT_UTF8(3));
+    assert_with(.can_rewind = true, "{\"k\":1}\r\n{\"k\":2}\r\n", "{'k':1}{'k':2}");
 }
 
 TEST(a_gzip_file_that_is_cut_off_gives_no_half_row)

@@ -14,7 +14,7 @@ static int cost_by(struct bytes file)
     unsigned unpriced = 0;
     row.amounts = amounts;
     row.n_amounts = 1;
-    if (prices_read(file, &prices, &error) != STATUS_OK) {
+    if (prices_read(file, NULL, &prices, &error) != STATUS_OK) {
         fail_msg("%s", error.text);
     }
     double cost = prices_cost(&prices, &row, &unpriced);
@@ -30,7 +30,7 @@ TEST(a_list_may_come_from_an_editor_or_a_spreadsheet)
         "# of 2027\n\nshard_hour = 0.015 # each\n",
         "Shard-Hour   1.5e-2\n",
         "\xef\xbb\xbfitem,price,note\r\n\"shard_hour\",\"$0.015\",a note\r\n,,\r\n",
-        "sep=;\nItem;Price\nshard_hour;0,015 \x80\n",
+        "sep=;\nItem;Price\nshard_hour;0,015 €\n",
         "shard_hour;0.015;2027 onwards\n",
         "shard_hour,9\nstream.shard_hour,0.015\nqueue.shard_hour,7\n",
     };
@@ -47,6 +47,7 @@ TEST(what_could_be_misread_is_refused_with_its_line)
         {"", "it has no line"},
         {"gb_put,1\nshard_hours,1\n", "line 2: \"shard_hours\" is not one of shard_hour, "},
         {"gb_put,1\ngb_put,2\n", "has a price in line 1 already"},
+        {"gb_put,1\n# \x80\n", "line 2: the text is not UTF-8: give its encoding"},
         {"gb_put,0,015\n", "write a decimal point"},
         {"gb_put,\"1,500\"\n", "thousands or decimals"},
         {"gb_read;2\ngb_put;1.250\n", "line 2: the price of gb_put, \"1.250\", has a point"},
@@ -63,7 +64,7 @@ TEST(what_could_be_misread_is_refused_with_its_line)
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct prices prices;
         struct error error;
-        assert_int_equal(prices_read(bytes_of_string(cases[i][0]), &prices, &error),
+        assert_int_equal(prices_read(bytes_of_string(cases[i][0]), NULL, &prices, &error),
                          STATUS_INVALID);
         if (strstr(error.text, cases[i][1]) == NULL) {
             fail_msg("%s: %s", cases[i][0], error.text);
