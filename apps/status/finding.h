@@ -18,7 +18,7 @@ struct judge_finding {
 
 struct judge {
     size_t count, left_out;   /* more than fit */
-    bool has_unjudged_shards; /* a broker with replicas is awaited */
+    bool has_unjudged_shards; /* a broker with replicas is awaited, or a probe of one timed out */
     struct judge_finding finding[JUDGE_FINDINGS_MAX];
 };
 

@@ -49,7 +49,7 @@ void judge_issuer(struct judge *judge, const char *process, uint64_t end_ms, uin
 /* `used` of a limit of a process or the cluster, 1: all; nothing when that is far. */
 void judge_limit(struct judge *judge, const char *where, const char *limit, double used);
 
-/* False: no finding stops records, but the shards of an awaited broker may take none. */
+/* False: no finding stops records, but the shards of an awaited or silent broker may take none. */
 bool judge_knows_if_stopped(const struct judge *judge);
 
 /* As the active controller sees it; without one, as the metadata have it. An awaited one is not. */

@@ -91,14 +91,20 @@ void judge_process(struct judge *judge, const char *name, const char *host, unsi
         judge_add(judge, ABOUT(CODE(certificate_expired), judge_kind_of(name), name),
                   is_broker ? OUTAGE : PROBLEM, RENEW_CERTIFICATE,
                   "the certificate of %s has expired: new clients cannot connect to it", name);
+    } else if (answer->error.status != WEIR_OK && answer->failure == WEIR_PROCESS_TIMED_OUT) {
+        judge->has_unjudged_shards |= is_broker;
+        judge_add(
+            judge, ABOUT(CODE(process_unreachable), judge_kind_of(name), name),
+            is_broker ? PROBLEM : WARNING,
+            "if this machine or the network is slow, raise --timeout; otherwise check that it is running, and that no firewall blocks it",
+            "%s cannot be reached from here at %s:%u in time, so its state is unknown: %s", name,
+            host, port, reason_of(&answer->error, name, host, port));
     } else if (answer->error.status != WEIR_OK) {
         judge_add(
             judge, ABOUT(CODE(process_unreachable), judge_kind_of(name), name),
             is_broker ? OUTAGE : WARNING,
             answer->error.status == WEIR_DENIED
                 ? "its certificate and this client's must be valid and from the same CA, and this client needs permission to read metrics"
-            : answer->failure == WEIR_PROCESS_TIMED_OUT
-                ? "if this machine or the network is slow, raise --timeout; otherwise check that it is running, and that no firewall blocks it"
                 : "check that it is running, that its advertised address resolves here, and that no firewall blocks it",
             "%s cannot be reached from here at %s:%u: %s", name, host, port,
             reason_of(&answer->error, name, host, port));

@@ -55,6 +55,8 @@ struct lease_lanes {
     uint64_t hold_ms;
     bool has_own_pace, is_paused;
     bool has_memos; /* a new one is progress too */
+    /* NULL, or the only stream that counts: a delivery keeps the leases of its former sources. */
+    const char *stream;
 };
 /* A lane for each lease. False: there is no such application. */
 bool flows_add_leases(struct flows *all, const char *application, struct lease_lanes options);

@@ -51,7 +51,7 @@ struct settings {
     uint64_t hold_ms;
     uint64_t rules; /* of SQL: their version */
     bool from_queue, calls_function;
-    char inputs[]; /* of SQL: streams, between commas; empty in old definitions */
+    char inputs[]; /* a delivery's source, or SQL's streams between commas; empty in old SQL */
 };
 
 /* weirctl 0.2.0 writes a body back without its revision, but keeps the fence. */
@@ -71,6 +71,10 @@ static struct settings *read_settings(const struct controller *c, const Weir__De
     const char *inputs = text_of(sql, "reads", &arena);
     uint64_t rules = rules_of(sql, &arena);
     struct spec *spec = arena_take(&arena, sizeof(*spec));
+    if (is_delivery && spec != NULL) {
+        status_ignore(spec_parse(body, spec, &(struct error){0}), "the known members suffice");
+        inputs = spec->source;
+    }
     struct settings *out = arena.failed ? NULL : calloc(1, sizeof(*out) + strlen(inputs) + 1);
     if (out == NULL) {
         return NULL;
@@ -78,7 +82,6 @@ static struct settings *read_settings(const struct controller *c, const Weir__De
     memcpy(out->inputs, inputs, strlen(inputs) + 1);
     out->rules = rules;
     if (is_delivery) {
-        status_ignore(spec_parse(body, spec, &(struct error){0}), "the known members suffice");
         out->hold_ms = spec->from_queue ? spec->retry_delay_ms : spec->interval_ms;
         out->from_queue = spec->from_queue;
         out->calls_function = spec->invokes || spec->function[0] != '\0';
@@ -170,7 +173,7 @@ static void add_delivery(struct flows *all, const Weir__Definition *row,
         settings->from_queue ||
         flows_add_leases(all, application,
                          (struct lease_lanes){flow, settings->hold_ms, settings->calls_function,
-                                              row->paused, false});
+                                              row->paused, false, settings->inputs});
     whole.has_work = whole.is_unattended || whole.waiting > 0 || !has_begun;
     if (!row->paused) {
         flow_track_lane(&all->tracker, flow, &whole);

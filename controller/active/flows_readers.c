@@ -189,7 +189,13 @@ bool flows_add_leases(struct flows *all, const char *application, struct lease_l
     }
     struct lease_walk walk = {
         .all = all, .options = options, .has_workers = db_lease_worker_count(db, row.id) > 0};
-    db_lease_each(db, row.id, 0, INT64_MAX, add_lease, &walk);
+    struct db_stream only;
+    if (options.stream == NULL) {
+        db_lease_each(db, row.id, 0, INT64_MAX, add_lease, &walk);
+    } else if (db_stream_find(db, options.stream, &only)) {
+        db_lease_each(db, row.id, db_shard_id(only.id, 0), db_shard_id(only.id + 1, 0), add_lease,
+                      &walk);
+    }
     return true;
 }
 

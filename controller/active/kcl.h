@@ -12,11 +12,15 @@
 Weir__AppReply *kcl_describe_all(const struct controller *c, struct arena *arena,
                                  size_t *out_count);
 
+/* As a sub-sequence number: all user records of an aggregate are done. */
+enum { KCL_WHOLE_RECORD = INT32_MAX };
+
 /* Every Weir__LeaseInfo of kcl_describe() is one of these. */
 struct kcl_lease {
     Weir__LeaseInfo info;         /* not `confirmed`: the library stores no owners */
     const struct db_table *table; /* NULL: the shard has only a lock */
     struct attribute item;
+    bool is_deleted;   /* by the library; `item` is the one that a reset writes in its place */
     uint32_t sub_done; /* user records that are done of the last record that is */
 };
 
@@ -49,6 +53,21 @@ char *kcl_text(struct arena *arena, const struct attribute *item, const char *na
 /* Visits the items in the order of their keys. */
 void kcl_scan(const struct controller *c, const struct db_table *table,
               bool (*visit)(const struct db_row_of_item *row, void *context), void *context);
+
+/* ---- kcl_adopt.c ---- */
+
+/* The action ADOPT, of the application that `app` describes. */
+void kcl_adopt(struct controller *c, struct session_call *call, const Weir__AppControl *in,
+               const Weir__AppReply *app, struct arena *arena);
+
+/* ---- kcl_deleted.c ---- */
+
+/* The library deletes the lease of a shard that it has finished. This adds one at SHARD_END for each
+ * such shard that the stream still has. `stream` is that of leases which do not tell theirs, or "".
+ * INVALID: a lease is missing in a stream that is not known. NO_MEMORY. */
+NODISCARD enum status kcl_add_deleted_leases(const struct controller *c, const char *stream,
+                                             struct arena *arena, Weir__AppReply *app,
+                                             struct error *error);
 
 /* ---- kcl_others.c ---- */
 

@@ -1,7 +1,6 @@
 /* What operators do with applications of Amazon's client library. Their leases are items, which are
  * written here as the library itself writes them. */
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "base/cleanup.h"
 #include "base/hash.h"
@@ -16,8 +15,6 @@
 enum {
     PAGE_WRITES = 2000,
     RENEWAL_MS = 60 * 1000,
-    WHOLE_RECORD =
-        INT32_MAX, /* as a sub-sequence number: all user records of an aggregate are done */
 };
 
 /* ---- writes ---- */
@@ -77,6 +74,17 @@ static enum status write_changes(const char *checkpoint, uint32_t sub_sequence, 
     return status;
 }
 
+/* The attributes of an item that is written anew, except for its key. */
+static enum status write_attributes(const struct attribute *item, struct buf *out)
+{
+    enum status status = STATUS_OK;
+    for (size_t i = 0; i < item->count && status == STATUS_OK; i++) {
+        const char *name = (const char *)item->items[i].name.data;
+        status = strcmp(name, "leaseKey") == 0 ? STATUS_OK : set(out, name, item->items[i]);
+    }
+    return status;
+}
+
 /* That the item is still there. */
 static enum status write_condition(struct buf *out)
 {
@@ -116,7 +124,7 @@ static const char *checkpoint_text(const struct controller *c, uint64_t shard_id
                                 .generation = shard.generation,
                                 .offset = to->offset - (to->sub_sequence == 0),
                                 .record_s = shard.created_s};
-    *out_sub_sequence = to->sub_sequence == 0 ? WHOLE_RECORD : to->sub_sequence - 1;
+    *out_sub_sequence = to->sub_sequence == 0 ? KCL_WHOLE_RECORD : to->sub_sequence - 1;
     seqnum_to_decimal(&last, out);
     return out;
 }
@@ -170,7 +178,8 @@ static Weir__TableWrite *edits_add(struct lease_edits *edits, const struct kcl_l
     weir__adopted_lease__init(former);
     former->shard = lease->info.shard;
     former->checkpoint = lease->info.checkpoint;
-    if (former->checkpoint->offset > 0 && lease->sub_done > 1 && lease->sub_done <= WHOLE_RECORD) {
+    if (former->checkpoint->offset > 0 && lease->sub_done > 1 &&
+        lease->sub_done <= KCL_WHOLE_RECORD) {
         former->checkpoint->offset--;
         former->checkpoint->sub_sequence = lease->sub_done;
     }
@@ -187,13 +196,16 @@ static void edits_move(struct lease_edits *edits, Weir__LeaseInfo *info, uint64_
     const char *checkpoint = checkpoint_text(edits->c, shard, to, text, &sub_sequence);
     /* The library writes 0 for a plain record, and also for the first user record of an aggregate.
      * Both were kept as the next offset, so a whole record would skip the rest of the aggregate. */
-    if (edits->in->action == WEIR__APP_CONTROL__ACTION__UNDO && sub_sequence == WHOLE_RECORD) {
+    if (edits->in->action == WEIR__APP_CONTROL__ACTION__UNDO && sub_sequence == KCL_WHOLE_RECORD) {
         sub_sequence = 0;
     }
-    Weir__TableWrite *write = edits_add(edits, CONTAINER_OF(info, struct kcl_lease, info));
+    const struct kcl_lease *lease = CONTAINER_OF(info, struct kcl_lease, info);
+    Weir__TableWrite *write = edits_add(edits, lease);
     if (write != NULL) {
+        enum status status = lease->is_deleted ? write_attributes(&lease->item, &changes)
+                                               : write_condition(&condition);
         write->kind = WRITE_UPDATE;
-        write->condition = kept(edits->arena, &condition, write_condition(&condition));
+        write->condition = kept(edits->arena, &condition, status);
         write->changes =
             kept(edits->arena, &changes, write_changes(checkpoint, sub_sequence, &changes));
     }
@@ -272,12 +284,20 @@ static void edits_submit(struct lease_edits *edits, struct session_call *call)
 }
 
 static void reset(struct controller *c, struct session_call *call, const Weir__AppControl *in,
-                  const Weir__AppReply *app, struct arena *arena)
+                  Weir__AppReply *app, struct arena *arena)
 {
-    struct lease_edits edits = edits_open(c, in, app, arena);
+    struct error error;
     if (!can_begin(call, in)) {
         return;
     }
+    bool may_need_deleted = in->position->type != WEIR__LEASE_POSITION_TYPE__LEASE_LATEST &&
+                            (!in->has_shard || in->shard >> 32 != 0);
+    if (may_need_deleted &&
+        kcl_add_deleted_leases(c, in->stream, arena, app, &error) != STATUS_OK) {
+        session_reply_error(call, error.status, NULL, "%s", error.text);
+        return;
+    }
+    struct lease_edits edits = edits_open(c, in, app, arena);
     for (size_t i = 0; i < app->n_leases; i++) {
         if (is_meant(in, app->leases[i])) {
             edits_move(&edits, app->leases[i], app->leases[i]->shard, in->position);
@@ -437,130 +457,6 @@ static void delete_tables(struct controller *c, struct session_call *call,
     command_for_call(c, call, &command, 1000, answer_delete);
 }
 
-/* ---- going on as one of ours ---- */
-
-struct adopting {
-    struct arena *arena;
-    const Weir__AppReply *app;
-    Weir__AdoptedLease **leases;
-    size_t count, capacity;
-};
-
-static int compare_shards(const void *key, const void *member)
-{
-    uint64_t a = *(const uint64_t *)key, b = (*(Weir__LeaseInfo *const *)member)->shard;
-    return (a > b) - (a < b);
-}
-
-static bool is_unfinished(const struct adopting *a, uint64_t shard)
-{
-    for (size_t i = a->count; i > 0; i--) {
-        if (a->leases[i - 1]->shard == shard) {
-            return a->leases[i - 1]->checkpoint->type != WEIR__LEASE_POSITION_TYPE__LEASE_SHARD_END;
-        }
-    }
-    return false;
-}
-
-/* Where the library goes on in a shard. It makes leases of children when their parents end, and
- * deletes those of shards that it has finished: so a closed shard without a lease is finished,
- * unless its parents are not. */
-static Weir__LeasePosition position_in(const struct adopting *a, const struct db_shard *shard)
-{
-    Weir__LeasePosition to = WEIR__LEASE_POSITION__INIT;
-    Weir__LeaseInfo *const *found =
-        bsearch(&shard->id, (const void *)a->app->leases, a->app->n_leases, sizeof(*a->app->leases),
-                compare_shards);
-    if (found != NULL && (*found)->checkpoint != NULL) {
-        const struct kcl_lease *lease = CONTAINER_OF(*found, struct kcl_lease, info);
-        to = *lease->info.checkpoint;
-        if (to.type == WEIR__LEASE_POSITION_TYPE__LEASE_AT_OFFSET &&
-            lease->sub_done <= WHOLE_RECORD) {
-            to.offset--; /* of that record some user records are done, or all */
-            to.sub_sequence = lease->sub_done;
-        } else if (to.type == WEIR__LEASE_POSITION_TYPE__LEASE_AT_TIMESTAMP) {
-            to.type =
-                WEIR__LEASE_POSITION_TYPE__LEASE_TRIM_HORIZON; /* only its program knows when */
-        }
-        return to;
-    }
-    bool waits = false;
-    for (uint32_t i = 0; i < shard->lineage.parent_count; i++) {
-        waits = waits ||
-                is_unfinished(a, (shard->id & ~(uint64_t)UINT32_MAX) | shard->lineage.parent[i]);
-    }
-    if (!waits && shard->lineage.state == DB_SHARD_CLOSED) {
-        to.type = WEIR__LEASE_POSITION_TYPE__LEASE_SHARD_END;
-    }
-    return to;
-}
-
-static void add_shard(const struct db_shard *shard, void *context)
-{
-    struct adopting *a = context;
-    Weir__AdoptedLease *lease = arena_take(a->arena, sizeof(*lease));
-    Weir__LeasePosition *to = arena_take(a->arena, sizeof(*to));
-    if (shard->phase == DB_SHARD_DELETED || lease == NULL || to == NULL) {
-        return;
-    }
-    if (a->count == a->capacity) {
-        size_t capacity = 2 * a->capacity + 64;
-        Weir__AdoptedLease **grown = arena_take(a->arena, capacity * sizeof(*grown));
-        if (grown == NULL) {
-            return;
-        }
-        if (a->count > 0) {
-            memcpy((void *)grown, (const void *)a->leases, a->count * sizeof(*grown));
-        }
-        a->leases = grown;
-        a->capacity = capacity;
-    }
-    *to = position_in(a, shard);
-    weir__adopted_lease__init(lease);
-    lease->shard = shard->id;
-    lease->checkpoint = to;
-    a->leases[a->count++] = lease;
-}
-
-static void answer_adopt(struct controller *c, struct session_call *call, struct bytes body)
-{
-    (void)c;
-    reply_result(call, body, &weir__app_reply__descriptor);
-}
-
-static void adopt(struct controller *c, struct session_call *call, const Weir__AppControl *in,
-                  const Weir__AppReply *app, struct arena *arena)
-{
-    struct adopting a = {.arena = arena, .app = app};
-    uint32_t last = 0;
-    for (size_t i = 0; i < app->n_leases; i++) {
-        uint32_t stream = (uint32_t)(app->leases[i]->shard >> 32);
-        if (stream != last) {
-            db_shard_each(c->db, stream, add_shard, &a);
-            last = stream;
-        }
-    }
-    if (arena->failed) {
-        reply_no_memory(call);
-        return;
-    }
-    if (a.count == 0) {
-        session_reply_error(call, STATUS_NOT_FOUND, NULL,
-                            "application %s has not checkpointed a record yet, so its stream is "
-                            "not known",
-                            in->adopted);
-        return;
-    }
-    Weir__AppControl control = *in;
-    Weir__CmdAppControl body = WEIR__CMD_APP_CONTROL__INIT;
-    control.leases = a.leases;
-    control.n_leases = a.count;
-    body.control = &control;
-    Weir__Command command = COMMAND(APP_CONTROL, app_control, &body);
-    command.request = in->request;
-    command_for_call(c, call, &command, (uint32_t)a.count, answer_adopt);
-}
-
 void kcl_control(struct controller *c, struct session_call *call, const Weir__AppControl *in)
 {
     struct arena arena = {0};
@@ -582,7 +478,7 @@ void kcl_control(struct controller *c, struct session_call *call, const Weir__Ap
                             "delete it, and start it with another initial position",
                             name, app.applications[0]->kind);
     } else if (adopts) {
-        adopt(c, call, in, &app, &arena);
+        kcl_adopt(c, call, in, &app, &arena);
     } else if (in->action == WEIR__APP_CONTROL__ACTION__RESET) {
         reset(c, call, in, &app, &arena);
     } else {

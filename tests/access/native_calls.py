@@ -164,7 +164,8 @@ def deliveries():
         yield change(f"{update} {name} {uses}", f"weirctl delivery update {{{name}}} {setting}", lookups=DESCRIBE)
         yield change(f"weir_RunDelivery {name} {uses}", f"weirctl delivery resume {{{name}}}", f"POST /deliveries/{{{name}}}/resume",
                      given=f"weirctl delivery pause {{{name}}}")
-        yield change(f"weir_UpdateTarget {target} SOURCE={source}", f"weirctl delivery target update {{{target}}} --function {{url}}2", given=name)
+        yield change(f"weir_UpdateTarget {target} SOURCE={source}", f"weirctl delivery target update {{{target}}} --function {{url}}2", given=name,
+                     lookups=DESCRIBE)
     uses, staged = "SOURCE=stream TARGET=target", "SOURCE=stream TARGET=redshift TARGET=store STAGING=store_role"
     yield change(f"{create} {uses} TARGET=invoked TARGET=function", "POST /deliveries name={new_delivery} stream={stream} target={target} through={invoked}",
                  lookups=DESCRIBE)
@@ -193,11 +194,11 @@ def targets():
     yield change("weir_CreateTarget new_target", "weirctl delivery target create {new_target} --folder {folder}",
                  "POST /targets name={new_target} folder={folder}")
     yield change("weir_UpdateTarget store; weir_ShareTarget store", "weirctl delivery target update {store} --s3 http://{address} --share-with none",
-                 is_released=False)
-    yield change("weir_UpdateTarget target", "PUT /targets/{target} folder={folder}2")
+                 lookups=DESCRIBE, is_released=False)
+    yield change("weir_UpdateTarget target", "PUT /targets/{target} folder={folder}2", lookups=DESCRIBE)
     yield change("weir_UpdateTarget redshift SOURCE=stream STAGING=store_role; weir_ShareTarget store",
                  "weirctl delivery target update {redshift} --redshift postgresql://localhost:{site.server.server_port}/other --user u",
-                 given="staged_delivery")
+                 given="staged_delivery", lookups=DESCRIBE)
     yield change("weir_CreateTarget new_target TARGET=store; weir_ShareTarget store",
                  "POST /targets name={new_target} iceberg=http://{address} store={store}", lookups=DESCRIBE, is_released=False)
     yield change("weir_CreateTarget new_target TARGET=archive; weir_ShareTarget archive; weir_OperateCluster",
@@ -206,9 +207,9 @@ def targets():
                  "weirctl delivery target update {catalog} --iceberg {url} --store {target}", given="table_delivery", lookups=DESCRIBE,
                  is_released=False)
     yield change("weir_UpdateTarget target SOURCE=stream", "weirctl delivery target update {target} --folder {folder}/tables",
-                 given="table_delivery", is_released=False)
+                 given="table_delivery", lookups=DESCRIBE, is_released=False)
     yield look("weir_DescribeTarget catalog", "weirctl delivery target list --json", shows="{catalog}", is_released=False)
-    yield change("weir_UpdateTarget archive AFFECTED=cluster", "weirctl delivery target update {archive} --folder {folder}")
+    yield change("weir_UpdateTarget archive AFFECTED=cluster", "weirctl delivery target update {archive} --folder {folder}", lookups=DESCRIBE)
     yield change("weir_CreateTarget redshift SOURCE=stream STAGING=store_role; weir_ShareTarget store",
                  "weirctl delivery target create {redshift} --redshift postgresql://{address}/db --user u",
                  given=("staged_delivery", "weirctl delivery target delete {redshift}"))

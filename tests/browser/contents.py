@@ -162,7 +162,7 @@ def names_are_whole(page):
     cluster.run("weir", "queue", "create", f"{name}-failed")
     cluster.run("weir", "queue", "create", name, "--dead-letter", f"{name}-failed", "--receives", "1")
     cluster.run("weir", "queue", "send", name, stdin="bounced")
-    cluster.run("weir", "queue", "work", name, "--retry-delay", "0", "--until-empty", "--", "false")
+    cluster.run("weir", "queue", "work", name, "--retry-delay", "0", "--until-empty", "--", "false", check=False)
     page.resize(1366, 768)
     cut = "[...document.querySelectorAll('td')].some(cell => cell.textContent.includes(arguments[0]) && cell.scrollWidth > cell.clientWidth)"
     for path, table, cells in (("/streams", "Streams", {"Name": name}), ("/queues", "Queues", {"Name": name, "Dead": "1"}),

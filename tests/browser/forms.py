@@ -131,7 +131,7 @@ def life_of_a_topic(page):
     expect("news" not in cluster.run("weir", "topic", "list").stdout, "the topic was not deleted")
     page.go("/queues/readers")
     page.see("extra", "table", "Messages")
-    cluster.run("weir", "queue", "work", "readers", "--retry-delay", "0", "--until-empty", "--", "false")
+    cluster.run("weir", "queue", "work", "readers", "--retry-delay", "0", "--until-empty", "--", "false", check=False)
     page.see("1", "region", "Dead")
     page.click("link", "in unread")
     page.see("readers", "table", "Source queues")
@@ -347,8 +347,8 @@ def stale_target(page):
     define("update", "--authority", page.cluster.env["WEIR_CA"])
     page.go("/")
     page.go("/deliveries")
-    page.click("button", "Replace")
-    page.see("cannot keep the target's CA certificate")
+    page.change("Replace", {"Password or token": "newer"})
+    expect(page.cluster.json("weirctl", "delivery", "target", "list")["targets"][0]["target"].get("authority"), "the CA is not kept")
 
 
 def slips(page):

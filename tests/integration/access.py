@@ -93,7 +93,7 @@ def the_certificate_of_the_console_reads_only_status(world):
     expect(console.rows("traffic") and console.rows("sizes") and console.rows("history"), "it gets no figures")
     expect(console.rows("identity kinesis:GetRecords stream/secret") == [["console-1", 0]], "it claims a permission")
     for line in ("weir get secret", "weir get secret --follow", "weir put secret", "weir consume mine secret", "weir-probe hot-keys secret",
-                 "weir queue receive jobs", "weir queue peek jobs", "weir queue send jobs", "weir queue create more", "weirctl stream create more",
+                 "weir queue receive jobs --delete", "weir queue peek jobs", "weir queue send jobs", "weir queue create more", "weirctl stream create more",
                  "weirctl app delete any", "weirctl key create --name x", "weirctl iam list", "weirctl delivery list", "weirctl events",
                  "weirctl topic rotate-key", "weirctl broker drain broker-1", "weirctl delivery target create x --folder /tmp"):
         console.fails(line)

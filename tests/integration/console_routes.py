@@ -190,7 +190,7 @@ def tour_queues(world, t):
     t("GET /queues/:queue/messages", lambda r: r["items"][0]["body"] == "salary\nslip", **queue, count=5)
     t("GET /queues/:queue/messages/:id", lambda r: r["receive_count"] == 0 and "a" in r["attributes"], **queue, id=sent["id"])
     t("GET /queues", lambda r: [one["visible"] for one in r["queues"]] == [0, 1], ann=(200, 403))
-    world.cluster.run("weir", "queue", "receive", "payroll-jobs")
+    world.cluster.run("weir", "queue", "receive", "payroll-jobs", "--delete")
     t("GET /queues/:queue/replay", lambda r: r["total"] == 1, **queue, since="10m")
     t("POST /queues/:queue/replay", lambda r: r["result"]["replayed"] == 1, **queue, since="10m")
     t("POST /queues/:queue/purge", **queue)

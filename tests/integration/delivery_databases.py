@@ -45,7 +45,8 @@ def tls(rig, database):
                                           (f"localhost:{database.port}", "", own, "does not match host name"),
                                           (f"localhost:{database.port}", "?sslmode=verify-ca", own, ": ok"),
                                           (f"127.0.0.1:{free_port()},{here}", "?sslmode=require&target_session_attrs=read-write", None, ": ok")):
-        rig.ctl("target", "update", "sealed", "--postgres", f"postgresql://sealed@{hosts}/postgres{query}", *(("--authority", authority) if authority else ()))
+        rig.ctl("target", "update", "sealed", "--postgres", f"postgresql://sealed@{hosts}/postgres{query}",
+                *(("--authority", authority) if authority else ("--unset", "ca-file")))
         got = rig.ctl("test", "sealed", check=False).stdout
         expect(said in got, f"{hosts}{query} with {authority}: {got}")
     rig.put("sealed", ["to the second host"])

@@ -70,11 +70,11 @@ def messages_are_sent_inspected_and_received(c):
     first, = q.json("receive", "-n", "1")
     same((first["id"], first["receive_count"]), (sent[0]["id"], 1))
     same({name: value["value"] for name, value in first["attributes"].items()}, {"from": "zoë", "sum": "a=b"})
-    same(q("receive"), lines[1:])
+    same(q("receive", "--delete"), lines[1:])
     same(q.counts(), (0, 0, 0))
     q.fails(3, "has no message", "show", sent[0]["id"])
     q("delete")
-    for command in (["send"], ["receive"], ["describe"], ["work", "--", "true"], ["bench"]):
+    for command in (["send"], ["receive", "--delete"], ["describe"], ["work", "--", "true"], ["bench"]):
         q.fails(3, "plain", *command)
 
 
@@ -107,14 +107,14 @@ def mistakes_are_explained(c):
     q.send(["precious"], "--group", "g")
     q.fails(1, "not from a benchmark", "bench", "--senders", "0")
     same(c.run("sh", "-c", "weir queue receive mistakes.fifo >/dev/full", check=False).returncode, 1)
-    same(q("receive"), ["precious"])
+    same(q("receive", "--delete"), ["precious"])
 
 
 def input_as_people_save_and_type_it(c):
     q = Queue(c, "saved.fifo")
     lines = ["Ann,a1,1", '"Lee,Ann",a1', '"say ""a,b""","a1",3', 'Bob, "a1" ,4', '5" disk, a1 ', ",a1"]
     q.send([*lines, " \t"], "--group-field", "2", "--delimiter", ",")
-    same([(message["group"], message["body"]) for message in q.json("receive")], [("a1", line) for line in lines])
+    same([(message["group"], message["body"]) for message in q.json("receive", "--delete")], [("a1", line) for line in lines])
     q.fails(1, "field is missing", "send", "--group-field", "2", "--delimiter", ",", stdin='"a,b"')
     q = Queue(c, "typed", "--delay-max", "3d")
     for text, script in (("zcat", "seq 999 | gzip | weir queue send typed"), ("not a URL", "weir queue send http://h/0/typed </dev/null")):
@@ -129,9 +129,9 @@ def large_and_binary_bodies(c):
     q.send(lines)
     q.fails(1, "1 MiB", "send", stdin="x" * (2**20 + 1))
     same(q("peek"), lines)
-    same(q("receive"), lines)
+    same(q("receive", "--delete"), lines)
     c.run("sh", "-c", r"printf '\377\000\001' | weir queue send large")
-    same(q.json("receive")[0]["body_base64"], "/wAB")
+    same(q.json("receive", "--delete")[0]["body_base64"], "/wAB")
 
 
 def fifo_sends_are_deduplicated(c):
@@ -141,14 +141,14 @@ def fifo_sends_are_deduplicated(c):
         same([line["duplicate"] for line in q.send("bc", "--group", "g", "--deduplication-id", "run")], [duplicate] * 2)
     q("set", "--content-deduplication", "on")
     q.send("dd", "--group", "g")
-    same(q("receive"), list("aabcd"))
+    same(q("receive", "--delete"), list("aabcd"))
 
 
 def workers_keep_groups_in_order_over_failures(c):
     q, lines = Queue(c, "ordered.fifo"), numbers(60, groups=4)
     q.send(lines, "--group-field", "1")
     script = 'read -r g n; [ $((n % 7)) != 0 ] || [ "$WEIR_MESSAGE_RECEIVE_COUNT" -gt 1 ] && echo "$WEIR_MESSAGE_GROUP $n"'
-    *done, totals = q("work", "--jobs", "8", "--retry-delay", "0", "--until-empty", "--json", "--", "sh", "-c", script)
+    *done, totals = q("work", "--jobs", "8", "--retry-delay", "0", "--until-empty", "--json", "--", "sh", "-c", script, check=False)
     same(by_group(done), by_group(lines))
     expect(json.loads(totals)["failed"] > 0, totals)
     same(q.counts(), (0, 0, 0))
@@ -161,41 +161,41 @@ def a_worker_renews_visibility_and_stops_cleanly(c):
     with q.running("work", "--jobs", "3", "--visibility", "6s", "--", "sh", "-c", "cat; while [ -d gate ]; do sleep 0.1; done") as worker:
         try:
             wait_for("both are received", 30, lambda: q.counts() == (0, 2, 0))
-            same(q("receive", "--wait", "8s"), [])
+            same(q("receive", "--delete", "--wait", "8s"), [])
             same([message["receive_count"] for message in q.json("peek")], [1, 1])
             worker.terminate()
             same(q.counts(), (0, 2, 0))
         finally:
             os.rmdir(gate)
         same((worker.communicate(timeout=patient(15))[0], worker.returncode), ("a", 0))
-    same(q("receive"), ["b"])
+    same(q("receive", "--delete"), ["b"])
 
 
 def dead_letters_are_found_and_redriven(c):
     dead, q = Queue(c, "dead"), Queue(c, "mortal", "--dead-letter", "dead", "--receives", "2")
     sent = q.send(["good", "bad"])
-    same(q.json("work", "--retry-delay", "0", "--until-empty", "--", "grep", "-q", "good"), [{"succeeded": 1, "failed": 2}])
+    same(q.json("work", "--retry-delay", "0", "--until-empty", "--", "grep", "-q", "good", check=False), [{"succeeded": 1, "failed": 2}])
     wait_for("the dead letter", 30, lambda: dead("peek") == ["bad"])
     same(dead.json("show", sent[1]["id"])[0]["source_queue"], "mortal")
     same(dead("redrive"), ["1 moved"])
-    same((q("receive"), dead.counts()), (["bad"], (0, 0, 0)))
+    same((q("receive", "--delete"), dead.counts()), (["bad"], (0, 0, 0)))
     dead.send(numbers(500))
     dead("redrive", "--to", "mortal", "--rate", "1", "--no-wait")
     dead("redrive", "--cancel")
     wait_for("the end of the redrive", 30, lambda: dead.describe()["redrives"][0]["state"] == "CANCELLED")
-    same(sorted(q("receive") + dead("receive")), sorted(numbers(500)))
+    same(sorted(q("receive", "--delete") + dead("receive", "--delete")), sorted(numbers(500)))
 
 
 def deleted_messages_are_replayed(c):
     q, copy, lines = Queue(c, "again.fifo"), Queue(c, "copy"), numbers(1500, groups=3)
     q.send(lines, "--group-field", "1", "--attribute", "a=b")
-    q("receive")
+    q("receive", "--delete")
     same(by_group(q("replay", "--since", "10m", "--dry-run")), by_group(lines))
     same(q("replay", "--since", "10m", "--until", "9m", "--dry-run"), [])
     q.fails(0, "history starts at", "replay", "--since", "2d", "--match", " 7$", "--to", "copy")
-    same([(m["body"], m["group"], list(m["attributes"])) for m in copy.json("receive")], [("g1 7", "g1", ["a"])])
+    same([(m["body"], m["group"], list(m["attributes"])) for m in copy.json("receive", "--delete")], [("g1 7", "g1", ["a"])])
     same(q.json("replay", "--since", "10m")[0]["replayed"], 1500)
-    same(by_group(q("receive")), by_group(lines))
+    same(by_group(q("receive", "--delete")), by_group(lines))
 
 
 def a_queue_over_a_stream(c):
@@ -204,11 +204,11 @@ def a_queue_over_a_stream(c):
     new, q = Queue(c, "orders/new"), Queue(c, "orders/all", "--from", "trim-horizon", "--receives", "1")
     c.run("weir", "put", "orders", stdin="new")
     same(new("receive", "-n", "1", "--wait", "1m"), ["new"])
-    q("work", "-n", "2", "--retry-delay", "0", "--", "false")
-    wait_for("two dead letters", 30, lambda: q("receive") == [] and sorted(q("peek", "--state", "dead")) == ["new", "old"])
+    q("work", "-n", "2", "--retry-delay", "0", "--", "false", check=False)
+    wait_for("two dead letters", 30, lambda: q("receive", "--delete") == [] and sorted(q("peek", "--state", "dead")) == ["new", "old"])
     first = q("receive", "--dead", "-n", "1")
     same(q("redrive"), ["1 moved"])
-    same(sorted(first + q("receive")), ["new", "old"])
+    same(sorted(first + q("receive", "--delete")), ["new", "old"])
 
 
 def parts_and_the_benchmark(c):
@@ -228,8 +228,8 @@ def permissions_are_granted_by_verbs(c):
     q, other, over = Queue(c, "mine"), Queue(c, "theirs"), Queue(c, "guarded/mine")
     user = dict(c.env, WEIR_CERT=os.path.join(c.dir, "certs/user.crt"), WEIR_KEY=os.path.join(c.dir, "certs/user.key"))
     c.run("weirctl", "iam", "detach", "certificates", "WeirFullAccess")
-    for verb, queue, *command in (("send", q, "send"), ("receive", q, "receive"), ("manage-queue", q, "set", "--delay", "1"),
-                                  ("receive", over, "receive")):
+    for verb, queue, *command in (("send", q, "send"), ("receive", q, "receive", "--delete"), ("manage-queue", q, "set", "--delay", "1"),
+                                  ("receive", over, "receive", "--delete")):
         queue.fails(6, "", *command, env=user)
         c.run("weirctl", "iam", "allow", "certificates", verb, queue.name)
         queue(*command, env=user, stdin="x")

@@ -32,7 +32,7 @@ def send(c, queue, *lines):
 
 
 def drain(c, queue):
-    return sorted(c.run("weir", "queue", "receive", queue).stdout.split())
+    return sorted(c.run("weir", "queue", "receive", queue, "--delete").stdout.split())
 
 
 def clients(c, **more):

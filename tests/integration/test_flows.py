@@ -200,7 +200,7 @@ def test_restarts_and_resting_flows_raise_no_alarm_but_missing_workers_do(rig):
     def stays_green(rounds):
         for _ in range(rounds):
             rig.admin.sqs.receive_message(QueueUrl=busy, WaitTimeSeconds=1)
-            cluster.run("weir", "queue", "receive", "orders/tasks")
+            cluster.run("weir", "queue", "receive", "orders/tasks", "--delete")
             assert not rig.states(), rig.ctl("health", check=False)
 
     for name in cluster.names() + workers:

@@ -51,7 +51,7 @@ def test_where_means_the_same_everywhere(cluster, console, stream):
     cluster.run("weir", "queue", "create", stream)
     cluster.run("weir", "queue", "send", stream, stdin="\n".join(ORDERS))
     assert cluster.json("weir", "queue", "peek", stream, "--where", WHERE, "--count", "1")["body"] == ORDERS[2]
-    cluster.run("weir", "queue", "receive", stream)
+    cluster.run("weir", "queue", "receive", stream, "--delete")
     assert cluster.json("weir", "queue", "replay", stream, "--from", "10m", "--where", WHERE)["replayed"] == 1
     rejected = cluster.run("weir", "get", stream, "--where", "country = DE or total > 10", check=False)
     assert rejected.returncode == 2 and "only with 'and'" in rejected.stderr

@@ -148,7 +148,7 @@ def test_a_backlog_needs_its_former_key(admin, keys, deliver, cleared):
         assert [message["Body"] for message in queue.receive(keys.newcomer, WaitTimeSeconds=wait, VisibilityTimeout=600)] == ["later"]
     assert error_of(keys.newcomer.sqs.start_message_move_task, SourceArn=queue.arn, DestinationArn=other.arn) == KEY_DENIED
     message_id = json.loads(keys.holder.run("weir", "queue", "peek", queue.name, "--json").stdout.splitlines()[0])["id"]
-    for command, *more in ["receive"], ["peek"], ["show", message_id], ["redrive", "--to", other.name]:
+    for command, *more in ["receive", "--delete"], ["peek"], ["show", message_id], ["redrive", "--to", other.name]:
         assert lacks_key(keys.newcomer, "weir", "queue", command, queue.name, *more), command
     assert lacks_key(keys.newcomer, *deliver("--queue", queue.name))
     assert queue.take(keys.holder, "secret")["Attributes"]["ApproximateReceiveCount"] == "1"
@@ -426,7 +426,7 @@ def test_a_receive_that_waits_is_decided_again(cluster, admin, keys, loss):
     with concurrent.futures.ThreadPoolExecutor(4) as pool:
         polls = [pool.submit(error_of, sqs.receive_message, QueueUrl=queue.name, WaitTimeSeconds=20),
                  pool.submit(error_of, kinesis.receive_queue_records, QueueARN=over, WaitTimeSeconds=20)]
-        command = pool.submit(user.run, "weir", "queue", "receive", native.name, "--wait", "20s", check=False)
+        command = pool.submit(user.run, "weir", "queue", "receive", native.name, "--delete", "--wait", "20s", check=False)
         wait_for("the polls wait", 15, lambda: has_waiters(cluster, queue.name + '"', native.name + '"', stream.name + "/"))
         next_in_line = pool.submit(queue.take, admin, "secret")
         if loss == "disabled":

@@ -108,7 +108,7 @@ def test_a_trim_spares_what_a_subscriber_lacks_unless_told_otherwise(cluster, ad
         cluster.run("weirctl", "topic", "trim", log, "--keep", "0", "--undelivered")
         shrinks(cluster, log, 2)
     cluster.run("weir", "topic", "publish", topic, stdin="later\n")
-    wait_for("later messages arrive", 60, lambda: "later" in cluster.run("weir", "queue", "receive", topic).stdout)
+    wait_for("later messages arrive", 60, lambda: "later" in cluster.run("weir", "queue", "receive", topic, "--delete").stdout)
     assert "not a stream of topics" in cluster.run("weirctl", "topic", "trim", topic, "--keep", "0", check=False).stderr
 
 
@@ -116,7 +116,7 @@ def test_a_deleted_queues_space_has_its_name_and_can_be_freed(cluster):
     for name in "big", "neighbour":
         cluster.run("weir", "queue", "create", name, "--keep", "3h")
     cluster.run("weir", "queue", "send", "neighbour", stdin="consumed\n")
-    cluster.run("weir", "queue", "receive", "neighbour")
+    cluster.run("weir", "queue", "receive", "neighbour", "--delete")
     cluster.run("weir", "queue", "send", "neighbour", stdin="alive\n")
     cluster.run("weir", "queue", "send", "big", stdin=lines(12))
     log = log_with(cluster, "big", 12)
@@ -125,7 +125,7 @@ def test_a_deleted_queues_space_has_its_name_and_can_be_freed(cluster):
     wait_for("its former owner", 30, lambda: "big (deleted messages)" in cluster.run("weirctl", "space").stdout)
     cluster.run("weirctl", "queue", "trim", log, "--keep", "0")
     shrinks(cluster, log, 6)
-    assert cluster.run("weir", "queue", "receive", "neighbour").stdout == "alive\n"
+    assert cluster.run("weir", "queue", "receive", "neighbour", "--delete").stdout == "alive\n"
     for wrong in "neighbour", "_weir_ledger@999":
         assert "not a ledger" in cluster.run("weirctl", "queue", "trim", wrong, "--keep", "0", check=False).stderr
 
@@ -162,7 +162,7 @@ def test_full_disks_get_back_a_deleted_queues_share_of_a_ledger(small):
     has_room(small)
     # Compaction copies before it frees, so a disk that is just above its reserve can be full once more.
     wait_for("a send is accepted", 60, lambda: attempt(lambda: small.run("weir", "queue", "send", "major", stdin="last\n"), *DISK_FULL))
-    assert len(small.run("weir", "queue", "receive", "major").stdout.split()) == before + 1
+    assert len(small.run("weir", "queue", "receive", "major", "--delete").stdout.split()) == before + 1
 
 
 def test_full_disks_get_back_the_archive_of_a_deleted_topic(small):

@@ -75,7 +75,7 @@ def test_a_standby_takes_over_and_the_old_site_becomes_the_standby(sites):
     assert "primary" in sites.ctl(b, TAKEOVER).stdout
     put(b, "orders", "three")
     assert sorted(get(b, "orders")) == ["one", "three", "two"]
-    assert "job" in b.run("weir", "queue", "receive", "jobs").stdout
+    assert "job" in b.run("weir", "queue", "receive", "jobs", "--delete").stdout
     assert [b.pid(name) for name in sites.processes(b)] == pids
     sites.ctl(b, TAKEOVER)
     assert "three" in get(b, "orders")

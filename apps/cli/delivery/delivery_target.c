@@ -5,6 +5,7 @@
 
 #include "apps/cli/common/values.h"
 #include "apps/cli/delivery/delivery.h"
+#include "apps/cli/delivery/target_options.h"
 #include "base/cleanup.h"
 #include "client/admin/admin.h"
 #include "lib/delivery/spec/match.h"
@@ -27,33 +28,74 @@ static enum status read_authority(const char *path, struct target *out, struct e
     return STATUS_OK;
 }
 
+/* Without a value, `out` stays as it is. */
 static enum status take_text(const char *value, const char *name, char *out, size_t size,
                              struct error *error)
 {
-    int length = snprintf(out, size, "%s", value == NULL ? "" : value);
+    int length = value == NULL ? 0 : snprintf(out, size, "%s", value);
     return length >= 0 && (size_t)length < size
                ? STATUS_OK
                : error_set(error, STATUS_INVALID, "%s is too long", name);
 }
 
-/* Who signs requests, and for where. */
-static enum status take_keys(const char *region, struct target *out, struct error *error)
+/* What an update begins with. A new target has none of it. */
+struct before {
+    struct target target;
+    uint32_t version;
+    bool has_secrets;
+};
+
+/* NULL: the command line has no option such as --s3. *out_count is how many it has. */
+static const char *find_address(const struct program *program, enum target_type *out_type,
+                                size_t *out_count)
+{
+    const char *where = NULL;
+    *out_count = 0;
+    for (int type = 0; type < TARGET_TYPES; type++) {
+        char option[32];
+        (void)snprintf(option, sizeof(option), "--%s", target_type_words[type]);
+        if (args_given(&program->args, option, 0) != NULL) {
+            where = args_given(&program->args, option, 0);
+            *out_type = (enum target_type)type;
+            ++*out_count;
+        }
+    }
+    return where;
+}
+
+/* The keys that sign requests. */
+static enum status take_keys(const struct program *program, const struct before *before,
+                             struct target *out, struct error *error)
 {
     const char *key = getenv("AWS_ACCESS_KEY_ID"), *secret = getenv("AWS_SECRET_ACCESS_KEY");
-    if (key == NULL || secret == NULL || key[0] == '\0' || secret[0] == '\0') {
+    bool has_key = key != NULL && key[0] != '\0', has_secret = secret != NULL && secret[0] != '\0';
+    bool had_keys = before != NULL && before->has_secrets && before->target.type == out->type &&
+                    before->target.region[0] != '\0' && !before->target.worker_credentials;
+    bool is_other_key = had_keys && has_key && strcmp(key, before->target.access_key) != 0;
+    if (had_keys && !is_other_key) {
+        key = before->target.access_key;
+    } else if (!has_key || !has_secret) {
         return error_set(
             error, STATUS_INVALID,
             "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to the target's credentials");
+    }
+    /* Many shells have keys for something else, such as this cluster. */
+    if (is_other_key && target_options_change(program) &&
+        find_address(program, &(enum target_type){0}, &(size_t){0}) == NULL) {
+        return error_set(
+            error, STATUS_INVALID,
+            "AWS_ACCESS_KEY_ID is not the target's key: to replace that too, repeat --%s; to keep it, "
+            "unset the variable and AWS_SECRET_ACCESS_KEY",
+            target_type_words[out->type]);
     }
     const struct {
         const char *value, *name;
         char *out;
         size_t size;
     } texts[] = {
-        {region, "--region", out->region, sizeof(out->region)},
         {key, "AWS_ACCESS_KEY_ID", out->access_key, sizeof(out->access_key)},
         {secret, "AWS_SECRET_ACCESS_KEY", out->secret, sizeof(out->secret)},
-        {getenv("AWS_SESSION_TOKEN"), "AWS_SESSION_TOKEN", out->session_token,
+        {has_secret ? getenv("AWS_SESSION_TOKEN") : NULL, "AWS_SESSION_TOKEN", out->session_token,
          sizeof(out->session_token)},
     };
     enum status status = STATUS_OK;
@@ -61,20 +103,6 @@ static enum status take_keys(const char *region, struct target *out, struct erro
         status = take_text(texts[i].value, texts[i].name, texts[i].out, texts[i].size, error);
     }
     return status;
-}
-
-static enum status take_store(const struct program *program, const char *url, struct target *out,
-                              struct error *error)
-{
-    const char *region = program->delivery.region != NULL ? program->delivery.region : "us-east-1";
-    out->path_style = program->delivery.path_style;
-    enum status status = take_text(url, "--s3", out->url, sizeof(out->url), error);
-    if (status == STATUS_OK) {
-        status = out->worker_credentials
-                     ? take_text(region, "--region", out->region, sizeof(out->region), error)
-                     : take_keys(region, out, error);
-    }
-    return status == STATUS_OK ? read_authority(program->delivery.authority, out, error) : status;
 }
 
 /* Who we are to it: in the environment, so that no list of processes shows it. */
@@ -113,28 +141,20 @@ static enum status take_login(struct target *out, struct error *error)
 }
 
 /* What takes records, and not objects. */
-static enum status take_endpoint(const struct program *program, const char *url, struct target *out,
+static enum status take_endpoint(const struct program *program, struct target *out,
                                  struct error *error)
 {
-    const char *user = program->delivery.user, *secret = secret_of(out);
-    enum status status = take_text(url, "the address", out->url, sizeof(out->url), error);
-    status = status == STATUS_OK ? take_login(out, error) : status;
-    if (status == STATUS_OK && user != NULL) {
-        status = take_text(user, "--user", out->access_key, sizeof(out->access_key), error);
+    enum status status = take_login(out, error);
+    if (status == STATUS_OK) {
+        status = take_text(program->delivery.user, "--user", out->access_key,
+                           sizeof(out->access_key), error);
     }
-    if (status == STATUS_OK && secret != NULL) {
-        status = take_text(secret, "WEIR_ENDPOINT_KEY", out->secret, sizeof(out->secret), error);
-    }
-    if (status == STATUS_OK && target_traits(out)->takes_api_keys &&
-        program->delivery.region != NULL) {
-        status = out->worker_credentials ? take_text(program->delivery.region, "--region",
-                                                     out->region, sizeof(out->region), error)
-                                         : take_keys(program->delivery.region, out, error);
-    }
-    return status == STATUS_OK ? read_authority(program->delivery.authority, out, error) : status;
+    return status == STATUS_OK ? take_text(secret_of(out), "WEIR_ENDPOINT_KEY", out->secret,
+                                           sizeof(out->secret), error)
+                               : status;
 }
 
-/* For every type, so that target_check() rejects them where they do not apply. */
+/* For every type, so that the checks reject them where they do not apply. */
 static enum status take_options(const struct program *program, struct target *out,
                                 struct error *error)
 {
@@ -144,6 +164,11 @@ static enum status take_options(const struct program *program, struct target *ou
         char *out;
         size_t size;
     } texts[] = {
+        {"--region", out->region, sizeof(out->region)},
+        {"--roles", out->roles, sizeof(out->roles)},
+        {"--buckets", out->buckets, sizeof(out->buckets)},
+        {"--functions", out->functions, sizeof(out->functions)},
+        {"--share-with", out->share_with, sizeof(out->share_with)},
         {"--sse-kms-key-id", out->sse_kms_key, sizeof(out->sse_kms_key)},
         {"--location", out->location, sizeof(out->location)},
         {"--store", out->store, sizeof(out->store)},
@@ -164,8 +189,11 @@ static enum status take_options(const struct program *program, struct target *ou
                    "--unknown-ids must be wait or reject");
     out->max_connections =
         values_number(&values, "--max-connections", 1, TARGET_CONNECTIONS_MAX, 0);
+    out->path_style = program->delivery.path_style;
+    out->worker_credentials = values_text(&values, "--worker-credentials") != NULL;
     *error = values.error;
     enum status status = error->status;
+    status = status == STATUS_OK ? read_authority(program->delivery.authority, out, error) : status;
     for (size_t i = 0; i < sizeof(texts) / sizeof(*texts) && status == STATUS_OK; i++) {
         status = take_text(values_text(&values, texts[i].option), texts[i].option, texts[i].out,
                            texts[i].size, error);
@@ -173,22 +201,16 @@ static enum status take_options(const struct program *program, struct target *ou
     return status;
 }
 
-static enum status take_catalog(const struct program *program, const char *where,
-                                struct target *out, struct error *error)
+static enum status take_catalog(const struct program *program, struct target *out,
+                                struct error *error)
 {
     const char *secret = secret_of(out);
-    if (strstr(where, "://") == NULL) {
-        return take_text(where, "--iceberg", out->path, sizeof(out->path), error);
-    }
     if (program->delivery.region != NULL || program->delivery.path_style) {
         return error_set(error, STATUS_INVALID,
                          "--region and --path-style are options of the target that --store names");
     }
-    enum status status = take_text(where, "--iceberg", out->url, sizeof(out->url), error);
-    if (status == STATUS_OK) {
-        status = take_text(program->delivery.user, "--user", out->access_key,
-                           sizeof(out->access_key), error);
-    }
+    enum status status = take_text(program->delivery.user, "--user", out->access_key,
+                                   sizeof(out->access_key), error);
     if (status == STATUS_OK && out->auth == TARGET_AUTH_BEARER) {
         status = take_text(secret, "WEIR_ENDPOINT_KEY", out->session_token,
                            sizeof(out->session_token), error);
@@ -197,56 +219,73 @@ static enum status take_catalog(const struct program *program, const char *where
     } else if (out->auth == TARGET_AUTH_SIGV4) {
         memcpy(out->role, out->store, sizeof(out->role));
     }
-    return status == STATUS_OK ? read_authority(program->delivery.authority, out, error) : status;
-}
-
-static enum status take_patterns(const struct program *program, struct target *out,
-                                 struct error *error)
-{
-    static const char *const options[] = {"--roles", "--buckets", "--functions", "--share-with"};
-    char *const lists[] = {out->roles, out->buckets, out->functions, out->share_with};
-    struct values values = {.program = program};
-    enum status status = STATUS_OK;
-    for (size_t i = 0; i < sizeof(lists) / sizeof(*lists) && status == STATUS_OK; i++) {
-        status = take_text(values_text(&values, options[i]), options[i], lists[i],
-                           TARGET_PATH_BYTES, error);
-    }
     return status;
 }
 
-static enum status take_target(const struct program *program, struct target *out,
-                               struct error *error)
+static enum status take_address(const struct program *program, const struct before *before,
+                                struct target *out, struct error *error)
 {
-    const struct values values = {.program = program};
-    const char *where = NULL;
     size_t count = 0;
-    for (int type = 0; type < TARGET_TYPES; type++) {
-        char option[32];
-        (void)snprintf(option, sizeof(option), "--%s", target_type_words[type]);
-        if (values_text(&values, option) != NULL) {
-            where = values_text(&values, option);
-            out->type = (enum target_type)type;
-            count++;
-        }
-    }
-    if (count != 1 || where == NULL) {
+    const char *where = find_address(program, &out->type, &count);
+    if (count == 0 && before != NULL) {
+        out->type = before->target.type;
+        where = before->target.url[0] != '\0' ? before->target.url : before->target.path;
+    } else if (count != 1 || where == NULL) {
         return error_set(
             error, STATUS_INVALID,
             "a target is one of " DESTINATIONS(DESTINATION_OPTION_NAME) "and only one");
     }
-    out->worker_credentials = values_text(&values, "--worker-credentials") != NULL;
-    if (take_options(program, out, error) != STATUS_OK) {
-        return STATUS_INVALID;
-    }
     const struct target_traits *traits = target_traits(out);
-    enum status status = traits->is_local
-                             ? take_text(where, "--folder", out->path, sizeof(out->path), error)
-                         : traits->is_catalog  ? take_catalog(program, where, out, error)
-                         : traits->has_buckets ? take_store(program, where, out, error)
-                                               : take_endpoint(program, where, out, error);
-    status = status == STATUS_OK ? take_patterns(program, out, error) : status;
+    return traits->is_local || (traits->is_catalog && strstr(where, "://") == NULL)
+               ? take_text(where, "the path", out->path, sizeof(out->path), error)
+               : take_text(where, "the address", out->url, sizeof(out->url), error);
+}
+
+static enum status take_credentials(const struct program *program, const struct before *before,
+                                    struct target *out, struct error *error)
+{
+    const struct target_traits *traits = target_traits(out);
+    enum status status = out->path[0] != '\0' || traits->has_buckets ? STATUS_OK
+                         : traits->is_catalog ? take_catalog(program, out, error)
+                                              : take_endpoint(program, out, error);
+    if (traits->has_buckets && out->region[0] == '\0') {
+        (void)snprintf(out->region, sizeof(out->region), "us-east-1");
+    }
+    bool signs = traits->has_buckets || (traits->takes_api_keys && out->region[0] != '\0');
+    return status == STATUS_OK && signs && !out->worker_credentials
+               ? take_keys(program, before, out, error)
+               : status;
+}
+
+/* The controllers never show a stored secret, so a placeholder stands for it. */
+static enum status check_usable(const struct before *before, struct target *target,
+                                struct error *error)
+{
+    bool keeps_secret = before != NULL && before->has_secrets &&
+                        before->target.type == target->type && target->secret[0] == '\0';
+    if (keeps_secret) {
+        target->secret[0] = '*';
+    }
+    enum status status = target_check_usable(target, error);
+    if (keeps_secret) {
+        target->secret[0] = '\0';
+    }
+    return status;
+}
+
+/* `before` is NULL for a new target. */
+static enum status take_target(const struct program *program, const struct before *before,
+                               struct target *out, struct error *error)
+{
+    enum status status = take_address(program, before, out, error);
+    status = status == STATUS_OK ? take_options(program, out, error) : status;
+    if (status == STATUS_OK && before != NULL) {
+        status = target_options_keep(program, &before->target, out, error);
+    }
+    status = status == STATUS_OK ? take_credentials(program, before, out, error) : status;
     status = status == STATUS_OK ? target_check(out, error) : status;
-    return status == STATUS_OK ? target_check_usable(out, error) : status;
+    status = status == STATUS_OK ? target_options_check(program, out, error) : status;
+    return status == STATUS_OK ? check_usable(before, out, error) : status;
 }
 
 static bool has_secret(const struct target *target)
@@ -284,42 +323,32 @@ static size_t list_secrets(const struct target *target, enum weir_define what,
     return count;
 }
 
-/* So that a script which rotates a store's keys does not lift its --share-with or --sse. A caller who may not
- * describe the target goes on, since the controllers judge a change of the list. */
-static int keep_protections(struct program *program, const char *name, struct target *target)
+static int read_before(struct program *program, const char *name, struct before *out)
 {
-    static struct target stored;
     const struct weir_define_options options = {.what = WEIR_DEFINE_GET,
                                                 .definition = {.kind = TARGET_KIND, .name = name}};
     struct weir_definitions *found = NULL;
     struct weir_error error;
-    const struct values values = {.program = program};
-    if (!target_traits(target)->has_buckets) {
-        return EXIT_CODE_OK;
-    }
     if (weir_define(program->client, &options, program->timeout_ms, &found, &error) != WEIR_OK) {
-        return error.status == WEIR_DENIED ? EXIT_CODE_OK : program_error(program, &error);
+        return program_error(program, &error);
     }
     const struct weir_definition *row = &found->definitions[0];
-    status_ignore(target_parse(bytes_of(row->body, row->body_size), &stored, &(struct error){0}),
-                  "written by a newer weirctl: the known settings come first");
-    if (values_text(&values, "--share-with") == NULL) {
-        memcpy(target->share_with, stored.share_with, sizeof(stored.share_with));
-    }
-    if (values_text(&values, "--sse") == NULL) {
-        target->sse = stored.sse;
-        memcpy(target->sse_kms_key, stored.sse_kms_key, sizeof(stored.sse_kms_key));
-    }
+    status_ignore(
+        target_parse(bytes_of(row->body, row->body_size), &out->target, &(struct error){0}),
+        "an update may mend it, and is checked as a whole");
+    out->version = row->version;
+    out->has_secrets = row->secret_count > 0;
     weir_definitions_free(found);
     return EXIT_CODE_OK;
 }
 
 static int check_catalog(struct program *program, const struct target *catalog,
-                         enum weir_define what)
+                         const struct before *before)
 {
     static struct target store;
     bool signs = catalog->auth == TARGET_AUTH_SIGV4;
-    if (what == WEIR_DEFINE_CREATE && !needs_no_secret(catalog) && !has_secret(catalog)) {
+    bool keeps_secret = before != NULL && before->target.auth == catalog->auth;
+    if (!keeps_secret && !needs_no_secret(catalog) && !has_secret(catalog)) {
         return program_fail(program, WEIR_INVALID,
                             "set WEIR_ENDPOINT_KEY to the catalog's token or client secret");
     }
@@ -338,34 +367,33 @@ static int check_catalog(struct program *program, const struct target *catalog,
     return code;
 }
 
-static int define(struct program *program, const char *name, enum weir_define what)
+static int define(struct program *program, const char *name, const struct before *before)
 {
+    const enum weir_define what = before == NULL ? WEIR_DEFINE_CREATE : WEIR_DEFINE_UPDATE;
     static struct target target;
     struct error why = {0};
     memset(&target, 0, sizeof(target));
-    if (take_target(program, &target, &why) != STATUS_OK) {
+    if (take_target(program, before, &target, &why) != STATUS_OK) {
         return program_fail(program, WEIR_INVALID, "%s", why.text);
     }
-    int kept = what == WEIR_DEFINE_UPDATE ? keep_protections(program, name, &target) : EXIT_CODE_OK;
-    if (kept == EXIT_CODE_OK && target.store[0] != '\0') {
-        kept = check_catalog(program, &target, what);
-    }
-    if (kept != EXIT_CODE_OK) {
-        return kept;
+    int code = target.store[0] != '\0' ? check_catalog(program, &target, before) : EXIT_CODE_OK;
+    if (code != EXIT_CODE_OK) {
+        return code;
     }
     struct json body = {.compact = true};
     target_write(&target, &body);
     struct weir_secret secrets[1 + TARGET_TOKEN_PARTS];
     const struct weir_define_options options = {
         .what = what,
+        .expected_version = before == NULL ? 0 : before->version,
         .definition = {.kind = TARGET_KIND,
                        .name = name,
                        .body = body.out.data,
                        .body_size = body.out.size,
                        .secrets = secrets,
                        .secret_count = list_secrets(&target, what, secrets)}};
-    int code = body.failed ? program_fail(program, WEIR_NO_MEMORY, "out of memory")
-                           : delivery_change(program, &options);
+    code = body.failed ? program_fail(program, WEIR_NO_MEMORY, "out of memory")
+                       : delivery_change(program, &options);
     json_release(&body);
     explicit_bzero(&target, sizeof(target));
     return code;
@@ -373,12 +401,14 @@ static int define(struct program *program, const char *name, enum weir_define wh
 
 int run_delivery_target_create(struct program *program, const char *const *words)
 {
-    return define(program, words[0], WEIR_DEFINE_CREATE);
+    return define(program, words[0], NULL);
 }
 
 int run_delivery_target_update(struct program *program, const char *const *words)
 {
-    return define(program, words[0], WEIR_DEFINE_UPDATE);
+    static struct before before;
+    int code = read_before(program, words[0], &before);
+    return code == EXIT_CODE_OK ? define(program, words[0], &before) : code;
 }
 
 int run_delivery_target_delete(struct program *program, const char *const *words)

@@ -1,5 +1,8 @@
 /* weirctl delivery update. */
 #include <stdio.h>
+#include <string.h>
+
+#include <weir/app.h>
 
 #include "apps/cli/delivery/delivery.h"
 #include "base/cleanup.h"
@@ -38,6 +41,42 @@ static int take_back(struct program *program, const struct weir_definition *befo
                                   : "The rest of the update applies");
 }
 
+/* --from says where a new source begins. A stream that the delivery has read before still has its
+ * checkpoints, which would take the place of --from. */
+static int check_from(struct program *program, const char *name, const struct spec *spec)
+{
+    char application[sizeof(SPEC_APPLICATION) + SPEC_NAME_BYTES];
+    struct weir_apps *apps = NULL;
+    struct weir_error error;
+    if (program->from == NULL || spec->from_queue) {
+        return EXIT_CODE_OK;
+    }
+    if (program->stream == NULL || strcmp(program->stream, spec->source) == 0) {
+        return program_fail(
+            program, WEIR_INVALID,
+            "--from needs a new --stream: to move the delivery within %s, run weirctl delivery rewind %s --from POSITION",
+            spec->source, name);
+    }
+    (void)snprintf(application, sizeof(application), SPEC_APPLICATION "%.128s", name);
+    const struct weir_app_request request = {.action = WEIR_APP_DESCRIBE,
+                                             .application = application};
+    enum weir_status status =
+        weir_app(program->client, &request, program->timeout_ms, &apps, &error);
+    bool has_read = false;
+    for (size_t i = 0; status == WEIR_OK && i < apps->lease_count; i++) {
+        has_read |= strcmp(apps->leases[i].stream, program->stream) == 0;
+    }
+    weir_apps_free(apps);
+    if (has_read) {
+        return program_fail(
+            program, WEIR_INVALID,
+            "%s has read %s before, and continues where it stopped: update it without --from, and then run weirctl delivery rewind %s --from POSITION",
+            name, program->stream, name);
+    }
+    return status == WEIR_OK || status == WEIR_NOT_FOUND ? EXIT_CODE_OK
+                                                         : program_error(program, &error);
+}
+
 int run_delivery_update(struct program *program, const char *const *words)
 {
     AUTO(free_definitions) struct weir_definitions *list = NULL;
@@ -61,8 +100,11 @@ int run_delivery_update(struct program *program, const char *const *words)
                             spec.has_api ? "UpdateDestination" : "UpdateEventSourceMapping");
     }
     int code = status == STATUS_OK
-                   ? delivery_define(program, words[0], &spec, WEIR_DEFINE_UPDATE, version)
+                   ? check_from(program, words[0], &spec)
                    : program_fail(program, (enum weir_status)status, "%s", why.text);
+    if (code == EXIT_CODE_OK) {
+        code = delivery_define(program, words[0], &spec, WEIR_DEFINE_UPDATE, version);
+    }
     if (code == EXIT_CODE_OK && program->delivery.columns != NULL && spec.alters_table &&
         !spec.infers_columns && !delivery_try_columns(program, words[0], &why)) {
         return take_back(program, row, why.text);

@@ -1,6 +1,8 @@
 /* weir queue receive: prints messages, and deletes them once they are written. */
 #include <signal.h>
 #include <stdatomic.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "apps/cli/common/signals.h"
 #include "apps/cli/common/values.h"
@@ -76,6 +78,15 @@ static int poll_queue(const struct program *program, const char *queue,
     }
 }
 
+/* A write to it succeeds although its reader, such as head, may never read the bytes. Some runtimes
+ * make their pipes of sockets. */
+static bool is_output_a_pipe(void)
+{
+    struct stat output;
+    return fstat(STDOUT_FILENO, &output) == 0 &&
+           (S_ISFIFO(output.st_mode) || S_ISSOCK(output.st_mode));
+}
+
 int run_queue_receive(struct program *program, const char *const *words)
 {
     struct values values = {.program = program};
@@ -90,6 +101,13 @@ int run_queue_receive(struct program *program, const char *const *words)
         .dead = values_text(&values, "--dead") != NULL,
     };
     values_exclusive(&values, "--wait", "--follow");
+    values_exclusive(&values, "--delete", "--no-delete");
+    values_require(
+        &values,
+        !deletes || program->count != NULL || values_text(&values, "--delete") != NULL ||
+            !is_output_a_pipe(),
+        "a pipe's reader may stop early, and the messages that it has not read would be deleted: "
+        "add --count N, --delete or --no-delete");
     values_require(&values,
                    options.visibility_ms > 0 || values_text(&values, "--visibility") == NULL,
                    "--visibility must be above 0; to only look at messages, use 'weir queue peek'");

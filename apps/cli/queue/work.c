@@ -157,5 +157,6 @@ int run_queue_work(struct program *program, const char *const *words)
     } else if (!program->quiet) {
         (void)fprintf(stderr, "%" PRIu64 " succeeded, %" PRIu64 " failed\n", succeeded, failed);
     }
-    return code;
+    bool has_end = options.until_empty || options.limit > 0; /* else it is a service */
+    return code == EXIT_CODE_OK && has_end && failed > 0 ? EXIT_CODE_FAILED : code;
 }

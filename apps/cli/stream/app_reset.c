@@ -205,7 +205,7 @@ static int print_moved(const struct program *program, const char *name, uint32_t
 
 /* The first record of a shard that arrived at that time or later; where the shard ends when there is
  * none yet, or for LATEST. */
-static enum weir_status find_offset(struct program *program, const struct weir_app_lease *lease,
+static enum weir_status find_offset(struct program *program, const struct reset_move *move,
                                     struct weir_app_position to, uint64_t *out,
                                     struct weir_error *error)
 {
@@ -215,8 +215,8 @@ static enum weir_status find_offset(struct program *program, const struct weir_a
         .confirm_tip = true};
     struct weir_reader *reader = NULL;
     struct weir_records *records = NULL;
-    enum weir_status status = weir_reader_open(program->client, lease->stream, lease->shard,
-                                               &options, program_left_ms(program), &reader, error);
+    enum weir_status status = weir_reader_open(program->client, move->stream, move->shard, &options,
+                                               program_left_ms(program), &reader, error);
     if (status == WEIR_OK) {
         status = weir_reader_get(reader, 0, &records, error);
     }
@@ -232,33 +232,40 @@ static int reset_to_time(struct program *program, struct weir_app_request *reque
                          const struct description *d, uint32_t *count)
 {
     const struct weir_app_position to = request->position;
-    const struct weir_app_request given = *request;
+    AUTO(reset_plan_release) struct reset_plan plan = {0};
+    const struct probe probe = app_probe(program);
+    struct weir_error error;
     const uint64_t group = random_u64();
     if (to.type == WEIR_APP_AT_TIMESTAMP && to.timestamp_ms > clock_unix_ms() + 1000) {
         (void)program_fail(
             program, WEIR_INVALID,
             "warning: a KCL application cannot wait for a time in the future, and continues with the next record");
     }
-    for (size_t i = 0; i < d->lease_count; i++) {
-        const struct weir_app_lease *lease = &d->leases[i];
-        struct weir_error error;
+    if (reset_plan_make(&probe, d, request, &plan, &error) != WEIR_OK) {
+        return program_error(program, &error);
+    }
+    if (plan.may_lack_shards) {
+        return program_fail(
+            program, WEIR_UNAVAILABLE,
+            "the stream of %s cannot be described, so the shards that it has finished are not known",
+            d->app.name);
+    }
+    for (size_t i = 0; i < plan.count; i++) {
+        const struct reset_move *move = &plan.moves[i];
         struct weir_apps *apps;
-        if ((to.type == WEIR_APP_LATEST && lease->checkpoint.type == WEIR_APP_SHARD_END) ||
-            (given.has_shard &&
-             (lease->shard != given.shard || lease->stream_id != given.stream_id)) ||
-            (program->stream != NULL && strcmp(program->stream, lease->stream) != 0)) {
+        if (to.type == WEIR_APP_LATEST && move->from.type == WEIR_APP_SHARD_END) {
             continue;
         }
-        if (lease->stream[0] == '\0') {
+        if (move->stream[0] == '\0') {
             return program_fail(program, WEIR_INVALID,
                                 "%s has checkpointed nothing yet, so its stream is not known: "
                                 "reset it to trim-horizon or latest",
                                 d->app.name);
         }
         request->has_shard = true;
-        request->stream_id = lease->stream_id;
-        request->shard = lease->shard;
-        enum weir_status found = find_offset(program, lease, to, &request->position.offset, &error);
+        request->stream_id = move->stream_id;
+        request->shard = move->shard;
+        enum weir_status found = find_offset(program, move, to, &request->position.offset, &error);
         bool may_not_read = found == WEIR_DENIED && to.type == WEIR_APP_LATEST;
         request->position.type = may_not_read ? WEIR_APP_LATEST : WEIR_APP_AT_OFFSET;
         if ((found != WEIR_OK && !may_not_read) ||

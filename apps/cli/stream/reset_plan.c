@@ -220,34 +220,53 @@ static void add_move(struct planning *p, const struct weir_app_lease *lease,
 
 static const struct weir_app_position no_lease = {.type = WEIR_APP_SHARD_END};
 
-/* The reset of a whole stream also reads the closed shards that have no lease: those below this one. */
-static void add_unleased(struct planning *p, size_t index, struct weir_app_position to)
+/* The reset of a whole stream also reads the closed shards that have no lease: those from `first` up to this one. */
+static void add_unleased(struct planning *p, const struct weir_app_lease *lease, uint32_t first,
+                         struct weir_app_position to)
 {
-    const struct weir_app_lease *lease = &p->d->leases[index];
     struct weir_app_lease other = *lease;
-    bool follows = index > 0 && lease[-1].stream_id == lease->stream_id;
     turn_to_stream(p, lease);
-    for (other.shard = follows ? lease[-1].shard + 1 : 0; other.shard < lease->shard;
-         other.shard++) {
+    for (other.shard = first; other.shard < lease->shard; other.shard++) {
         struct weir_app_position at = to;
-        if (records_from(p, other.shard, &at) > 0) {
+        p->plan->may_lack_shards |=
+            p->stream == NULL && lease->stream[0] != '\0' && to.type != WEIR_APP_LATEST;
+        /* A KCL lease waits only for its parents, so an empty shard must link the others. */
+        bool is_link = p->d->is_kcl && to.type != WEIR_APP_LATEST && p->stream != NULL &&
+                       other.shard < p->stream->shard_count &&
+                       has_records(&p->stream->shards[other.shard]);
+        if (is_link ? !p->stream->shards[other.shard].takes_records
+                    : records_from(p, other.shard, &at) > 0) {
             add_move(p, &other, no_lease, at);
         }
     }
+}
+
+/* A KCL lease without a checkpoint is taken to be of the stream that the request names. */
+static void name_stream(struct planning *p, const char *stream, struct weir_app_lease *lease)
+{
+    (void)snprintf(lease->stream, sizeof(lease->stream), "%s", stream);
+    lease->stream_id = p->stream != NULL ? p->stream_id : UINT32_MAX;
+    turn_to_stream(p, lease);
+    lease->stream_id = p->stream_id = p->stream != NULL ? p->stream->id : 0;
 }
 
 static void plan_leases(struct planning *p, const struct weir_app_request *request)
 {
     bool is_reset = request->action == WEIR_APP_RESET;
     for (size_t i = 0; i < p->d->lease_count; i++) {
-        const struct weir_app_lease *lease = &p->d->leases[i];
+        struct weir_app_lease named = p->d->leases[i];
+        const struct weir_app_lease *lease = &named;
+        bool follows = i > 0 && p->d->leases[i - 1].stream_id == lease->stream_id;
+        if (is_reset && !request->has_shard && request->stream != NULL && named.stream[0] == '\0') {
+            name_stream(p, request->stream, &named);
+        }
         if (request->has_shard
                 ? lease->stream_id != request->stream_id || lease->shard != request->shard
                 : request->stream != NULL && strcmp(request->stream, lease->stream) != 0) {
             continue;
         }
-        if (is_reset && !request->has_shard && !p->d->is_kcl) {
-            add_unleased(p, i, request->position);
+        if (is_reset && !request->has_shard) {
+            add_unleased(p, lease, follows ? p->d->leases[i - 1].shard + 1 : 0, request->position);
         }
         add_move(p, lease, lease->checkpoint, is_reset ? request->position : no_lease);
     }

@@ -35,7 +35,9 @@ struct reset_plan {
     size_t count, capacity;
     double repeated, skipped; /* records; NAN: unknown */
     bool is_upper_bound;
-    bool is_of_group;                    /* the offsets are Kafka's, and LATEST stands for none */
+    bool
+        may_lack_shards; /* the stream, and so its shards without a lease, could not be described */
+    bool is_of_group;    /* the offsets are Kafka's, and LATEST stands for none */
     struct weir_position skipped_record; /* of GROUP_SKIP */
 };
 void reset_plan_release(struct reset_plan *plan);

@@ -198,18 +198,29 @@ export function CreateTarget() {
   );
 }
 
-/** Names a setting that the form has no field for, and so would remove. */
-function checkReplaceable({ target: { authority, type, region, rejects_unknown_ids } }: Target): string | undefined {
-  const lost =
-    (authority && "CA certificate") ||
-    ((type === "search" || type === "registry") && region && "AWS signature") ||
-    (rejects_unknown_ids && "rule for unknown IDs");
-  return lost ? `This form cannot keep the target's ${lost}. Use weirctl delivery target update.` : undefined;
+/** The options whose fields were emptied. An update keeps all that it is not given. */
+function unsetBy(before: typeof BLANK, after: typeof BLANK, { target }: Target) {
+  const options = {
+    region: "region",
+    addressing: "path-style",
+    warehouse: "warehouse",
+    tables: "location",
+    sse_kms_key_id: "sse-kms-key-id",
+    connections: "max-connections",
+    auth: "auth",
+    oauth_url: "oauth-url",
+    oauth_scope: "oauth-scope",
+    user: "user",
+  };
+  const fields = Object.keys(options) as (keyof typeof options)[];
+  const emptied = fields.filter((field) => before[field] && !after[field]).map((field) => options[field]);
+  const hasOwnKeys = target.worker_credentials && after.secret;
+  return [...emptied, ...(hasOwnKeys ? ["worker-credentials"] : [])].join(",");
 }
 
 function TargetActions({ row }: { row: Target }) {
   const { name, target } = row;
-  const { roles, buckets, functions, share_with } = target;
+  const isSignedEndpoint = typeOf(row) !== "s3" && Boolean(target.region);
   const initial = {
     ...BLANK,
     name,
@@ -217,7 +228,7 @@ function TargetActions({ row }: { row: Target }) {
     location: target.url ?? target.path ?? "",
     region: target.region ?? "",
     addressing: target.path_style ? "path" : "",
-    user: target.access_key ?? "",
+    user: isSignedEndpoint ? "" : (target.access_key ?? ""),
     store: target.store ?? "",
     warehouse: target.warehouse ?? "",
     tables: target.location ?? "",
@@ -237,13 +248,12 @@ function TargetActions({ row }: { row: Target }) {
         title={`Replace ${name}`}
         route="PUT /targets/:name"
         initial={initial}
-        args={(values) => ({ ...argsOf(values), roles, buckets, functions, share_with })}
-        check={() => checkReplaceable(row)}
+        args={(values) => ({ ...argsOf(values), unset: unsetBy(initial, values, row) })}
         isCurrent={async () => contains((await read("GET /targets", {})).targets, row)}
       >
         {(form) => (
           <>
-            <p>Replaces all settings but its patterns.</p>
+            <p>Its other settings stay, and so does its secret if you enter none.</p>
             <Fields form={form} />
           </>
         )}
