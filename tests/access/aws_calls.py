@@ -123,7 +123,7 @@ def sns():
     yield aws("sns_ListSubscriptions", "all_topics")
     yield aws("sns_SetTopicAttributes", AttributeName="DisplayName", AttributeValue="news")
     yield from undone(aws("sns_AddPermission", AWSAccountId=[ACCOUNT], ActionName=["Publish"]), "sns_RemovePermission")
-    yield aws("sns_PutDataProtectionPolicy", DataProtectionPolicy=NO_ADDRESSES, since="2ec14c71")
+    yield aws("sns_PutDataProtectionPolicy", DataProtectionPolicy=NO_ADDRESSES)
     yield aws("sns_Publish", given="subscribed")
     yield aws("sns_PublishBatch", PublishBatchRequestEntries=[{"Id": "a", "Message": "m"}], given="subscribed")
     yield aws("sns_Subscribe", "topic DESTINATION=queue DEAD_LETTERS=dead", Protocol="sqs", Endpoint="{queue.arn}",
@@ -172,16 +172,16 @@ def firehose():
 
 
 def mappings():
-    new, function = {"since": "2ec14c71"}, "DESTINATION=function TARGET=invoked"
+    function = "DESTINATION=function TARGET=invoked"
     by_function = {"context": {"lambda:FunctionArn": "{function.arn}"}}
     yield aws("lambda_CreateEventSourceMapping", f"new_mapping all_mappings SOURCE=queue {function}", EventSourceArn="{queue.arn}", FunctionName="{function}",
-              Enabled=False, Tags={"a": "b"}, **new)
+              Enabled=False, Tags={"a": "b"})
     for source, mapping, more in ("stream", "mapping", {"StartingPosition": "LATEST"}), ("queue", "queue_mapping", {}):
         yield aws("lambda_CreateEventSourceMapping", f"new_mapping SOURCE={source} {function}", EventSourceArn=f"{{{source}.arn}}", FunctionName="{function}",
-                  Enabled=False, **by_function, **more, **new)
-        yield aws("lambda_UpdateEventSourceMapping", f"{mapping} SOURCE={source} {function}", UUID=f"{{{mapping}}}", BatchSize=7, **by_function, **new)
+                  Enabled=False, **by_function, **more)
+        yield aws("lambda_UpdateEventSourceMapping", f"{mapping} SOURCE={source} {function}", UUID=f"{{{mapping}}}", BatchSize=7, **by_function)
     for uses, destination in ("DEAD_LETTERS=dead", "{dead.arn}"), ("TARGET=buckets TARGET=buckets_role", "arn:aws:s3:::{bucket}"):
-        more = new | {"DestinationConfig": {"OnFailure": {"Destination": destination}}}
+        more = {"DestinationConfig": {"OnFailure": {"Destination": destination}}}
         yield aws("lambda_CreateEventSourceMapping", f"new_mapping SOURCE=stream {function} {uses}", EventSourceArn="{stream.arn}", FunctionName="{function}",
                   Enabled=False, StartingPosition="LATEST", **more)
         yield aws("lambda_UpdateEventSourceMapping", f"mapping SOURCE=stream {function} {uses}", UUID="{mapping}", **more)
@@ -190,9 +190,9 @@ def mappings():
     yield aws("lambda_CreateEventSourceMapping", f"new_mapping {uses}", EventSourceArn="{consumer.arn}", FunctionName="{function}",
               Enabled=False, StartingPosition="LATEST", is_released=False, **to_topic)
     yield aws("lambda_UpdateEventSourceMapping", f"consumer_mapping {uses}", UUID="{consumer_mapping}", is_released=False, **to_topic)
-    yield aws("lambda_ListEventSourceMappings", **new)
-    yield from (aws(f"lambda_{verb}EventSourceMapping", UUID="{mapping}", **by_function, **new) for verb in ("Get", "Delete"))
-    yield from (aws(f"lambda_{name}", Resource="{mapping.arn}", **new) for name in ("ListTags", "TagResource", "UntagResource"))
+    yield aws("lambda_ListEventSourceMappings")
+    yield from (aws(f"lambda_{verb}EventSourceMapping", UUID="{mapping}", **by_function) for verb in ("Get", "Delete"))
+    yield from (aws(f"lambda_{name}", Resource="{mapping.arn}") for name in ("ListTags", "TagResource", "UntagResource"))
 
 
 def analytics():
@@ -267,11 +267,11 @@ def iam():
     # 1.0.0 decided these two on "*".
     yield aws("iam_SimulatePrincipalPolicy", "user", PolicySourceArn="{user.arn}", ActionNames=["sqs:ListQueues"], is_released=False)
     yield aws("iam_GetAccessKeyLastUsed", "user", is_released=False)
-    yield aws("iam_CreateInstanceProfile", "new_profile", Tags=TAGS, since="2ec14c71")
-    yield aws("iam_ListInstanceProfiles", since="2ec14c71")
+    yield aws("iam_CreateInstanceProfile", "new_profile", Tags=TAGS)
+    yield aws("iam_ListInstanceProfiles")
     for operation in "GetInstanceProfile", "DeleteInstanceProfile", "TagInstanceProfile", "UntagInstanceProfile", "ListInstanceProfileTags":
-        yield aws(f"iam_{operation}", "profile", since="2ec14c71")
-    role = {"RoleName": "{role}", "since": "2ec14c71"}
+        yield aws(f"iam_{operation}", "profile")
+    role = {"RoleName": "{role}"}
     yield from undone(aws("iam_AddRoleToInstanceProfile", "profile", **role), "iam_RemoveRoleFromInstanceProfile", **role)
     yield aws("iam_CreateOpenIDConnectProvider", "new_provider", Url="{new_provider.url}", Tags=TAGS, is_released=False)
     yield aws("iam_ListOpenIDConnectProviders", is_released=False)
@@ -287,9 +287,9 @@ def iam():
 def kms():
     tags = [{"TagKey": "a", "TagValue": "b"}]
     yield aws("kms_CreateKey", Tags=tags, given="key")
-    yield aws("kms_PutKeyPolicy", Policy=policy("kms:*", Principal={"AWS": ACCOUNT}), since="2ec14c71")
-    yield aws("kms_ListKeyPolicies", since="2ec14c71")
-    yield aws("kms_ListGrants", since="2ec14c71")
+    yield aws("kms_PutKeyPolicy", Policy=policy("kms:*", Principal={"AWS": ACCOUNT}))
+    yield aws("kms_ListKeyPolicies")
+    yield aws("kms_ListGrants")
     yield aws("kms_TagResource", Tags=tags)
     yield from undone(aws("kms_DisableKey"), "kms_EnableKey")
     yield from undone(aws("kms_EnableKeyRotation"), "kms_DisableKeyRotation")
@@ -297,11 +297,11 @@ def kms():
     yield from undone(alias := aws("kms_CreateAlias", "key alias"), "kms_DeleteAlias")
     yield aws("kms_UpdateAlias", "other_key alias key", given=alias)
 
-    new, reads = {"since": "2ec14c71"}, {"since": "2ec14c71", "changes": False}
+    reads = {"changes": False}
     signing = {"SigningAlgorithm": "ECDSA_SHA_256"}
-    yield aws("kms_CreateGrant", GranteePrincipal="{user.arn}", Operations=["Decrypt"], **new)
-    yield aws("kms_RetireGrant", KeyId="{key.arn}", GrantId="{grant}", **new)
-    yield aws("kms_RevokeGrant", GrantId="{grant}", **new)
+    yield aws("kms_CreateGrant", GranteePrincipal="{user.arn}", Operations=["Decrypt"])
+    yield aws("kms_RetireGrant", KeyId="{key.arn}", GrantId="{grant}")
+    yield aws("kms_RevokeGrant", GrantId="{grant}")
     yield aws("kms_Encrypt", Plaintext="text", **reads)
     yield aws("kms_GenerateDataKey", KeySpec="AES_256", **reads)
     yield aws("kms_Decrypt", CiphertextBlob=lambda s: s.ciphertext, **reads)
@@ -310,10 +310,10 @@ def kms():
     yield aws("kms_Verify", "signing_key", **signing, **reads,
               Signature=lambda s: s.admin.kms.sign(KeyId=s.signing_key.arn, Message="text", **signing)["Signature"])
     yield aws("kms_GetParametersForImport", "external_key", **WRAPPING, **reads)
-    yield from undone(aws("kms_ImportKeyMaterial", "external_key", ImportToken=lambda s: s.wrapping["ImportToken"], **new,
+    yield from undone(aws("kms_ImportKeyMaterial", "external_key", ImportToken=lambda s: s.wrapping["ImportToken"],
                           EncryptedKeyMaterial=Scene.wrap_material, ExpirationModel="KEY_MATERIAL_DOES_NOT_EXPIRE"),
-                      "kms_DeleteImportedKeyMaterial", **new)
-    yield aws("kms_ReplicateKey", "primary_key", "kms_ReplicateKey primary_key; kms_CreateKey", ReplicaRegion="ap-south-1", **new)
+                      "kms_DeleteImportedKeyMaterial")
+    yield aws("kms_ReplicateKey", "primary_key", "kms_ReplicateKey primary_key; kms_CreateKey", ReplicaRegion="ap-south-1")
 
 
 def all_calls():

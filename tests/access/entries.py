@@ -49,7 +49,6 @@ class Call:
     any_action: bool = False  # other actions would do as well, so a Deny of this one alone does not hold
     context: dict = dataclasses.field(default_factory=dict)  # condition keys of its first permission
     is_released: bool = True  # the last release has it
-    since: str = "bc0af23f"  # the first release that test_released.py tries it with
     is_native = True
 
     def __str__(self):

@@ -67,7 +67,7 @@ def streams():
                "weirctl shard list {stream}", "weirctl shard metrics {stream}",
                "GET /streams/{stream}", "GET /streams/{stream}/shards", "GET /streams/{stream}/shards/0", "GET /streams/{stream}/locate key=k",
                "GET /history of=stream/{stream} range=3h", any_action=True, given=monitor)
-    yield look(SEE, "weirctl consumer list --stream {stream}", any_action=True, since="2ec14c71")
+    yield look(SEE, "weirctl consumer list --stream {stream}", any_action=True)
 
 
 def records():
@@ -108,7 +108,7 @@ def queues():
                  "PUT /queues/{queue} dead_letter={dead} receives=5")
     yield look("sqs_ListQueues all_queues", "weir queue list", "GET /queues q={queue}", "GET /search q={queue}", shows="{queue}", given="queue")
     yield look("sqs_GetQueueAttributes queue", "weir queue describe {queue}", "GET /queues/{queue}")
-    yield look("sqs_GetQueueAttributes queue", "GET /history of=queue/{queue}", since="2ec14c71")
+    yield look("sqs_GetQueueAttributes queue", "GET /history of=queue/{queue}")
     yield change("sqs_SendMessage queue", "weir queue send {queue}", "POST /queues/{queue}/messages body=m")
     yield change("sqs_ReceiveMessage queue", "weir queue receive {queue} -n 1 --no-delete", given="message")
     yield look("sqs_ReceiveMessage queue", "weir queue peek {queue}", "weir queue show {queue} {message}", "GET /queues/{queue}/messages count=1",
@@ -139,17 +139,16 @@ def topics():
     yield look("sns_ListTopics all_topics", "weirctl topic list", "GET /topics q={topic}", "GET /search q={topic}", shows="{topic}", given="topic")
     yield look("sns_GetTopicAttributes topic; sns_ListSubscriptionsByTopic topic", "weirctl topic describe {topic}")
     yield look("sns_ListSubscriptionsByTopic topic", "GET /topics/{topic}", "POST /topics/{topic}/match message=m")
-    new = {"since": "2ec14c71"}
-    yield look("sns_GetTopicAttributes topic", "GET /history of=topic/{topic}", **new)
-    yield change("sns_CreateTopic new_topic", "weir topic create {new_topic}", "POST /topics name={new_topic}", **new)
+    yield look("sns_GetTopicAttributes topic", "GET /history of=topic/{topic}")
+    yield change("sns_CreateTopic new_topic", "weir topic create {new_topic}", "POST /topics name={new_topic}")
     yield change("sns_Subscribe topic DESTINATION=queue DEAD_LETTERS=dead", "weir topic subscribe {topic} {queue} --dead-letter {dead}",
-                 "POST /topics/{topic}/subscriptions endpoint={queue} dead_letter={dead}", **new)
-    yield change("sns_Unsubscribe topic", "weir topic unsubscribe {topic} {subscription}", "DELETE /topics/{topic}/subscriptions/{subscription}", **new)
-    yield change("sns_DeleteTopic topic", "weir topic delete {topic}", "DELETE /topics/{topic}", **new)
+                 "POST /topics/{topic}/subscriptions endpoint={queue} dead_letter={dead}")
+    yield change("sns_Unsubscribe topic", "weir topic unsubscribe {topic} {subscription}", "DELETE /topics/{topic}/subscriptions/{subscription}")
+    yield change("sns_DeleteTopic topic", "weir topic delete {topic}", "DELETE /topics/{topic}")
     yield look("sns_ListSubscriptionsByTopic topic; sns_SetTopicAttributes topic; sns_Subscribe topic", "weirctl topic export {topic} {folder}/export",
                is_released=False)
     yield change("weir_OperateCluster; sns_Subscribe topic", "weirctl topic import {topic} {subscribers} --endpoint-url https://sns.test", is_released=False)
-    yield change("sns_PublishBatch topic", "weir topic publish {topic}", given="subscribed", **new)
+    yield change("sns_PublishBatch topic", "weir topic publish {topic}", given="subscribed")
     yield change("sns_Publish topic", "POST /topics/{topic}/publish message=m", given="subscribed")
     yield change("sns_SetSubscriptionAttributes topic SOURCE=topic", "weirctl topic replay {topic} {subscription} --from 1h",
                  "POST /topics/{topic}/replay subscription={subscription} from=1h")
@@ -250,7 +249,7 @@ def cluster():
                  "POST /cluster/balance-leaders", "weirctl cluster consent-failover", "POST /cluster/consent-failover", "weirctl balance off all",
                  "weirctl topic rotate-key", "weirctl topic isolate {topic}", "weirctl leader move {stream} 0 broker-1",
                  "POST /streams/{stream}/move-leader shard=0 broker=broker-1", changes=None, lookups=DESCRIBE)
-    yield change("weir_OperateCluster", "weirctl cluster limits --open-shards 20000", changes=None, lookups=DESCRIBE, since="2ec14c71")
+    yield change("weir_OperateCluster", "weirctl cluster limits --open-shards 20000", changes=None, lookups=DESCRIBE)
     yield change("weir_OperateCluster", team := "weirctl team set ads --prefix ads- --shards 9", changes=None, lookups=DESCRIBE, is_released=False)
     yield change("weir_OperateCluster", "weirctl team delete ads", given=team, changes=None, is_released=False)
     yield look("weir_DescribeCluster", "weirctl team list", "weirctl team describe ads", "GET /teams", given=team, any_action=True,
@@ -268,8 +267,8 @@ def archive():
     yield change("weir_ArchiveStreamInClear AFFECTED=plain", "weirctl stream archive {plain} --allow-clear", given="archive")
     yield change("weir_ReduceArchive AFFECTED=stream", "weirctl stream archive {stream} --off", given=archived)
     yield change("weir_ReduceArchive AFFECTED=stream", "weirctl archive skip {stream} 0 --accept-loss", given=archived, then="no damaged range")
-    yield change("weir_ReduceArchive AFFECTED=stream", "weirctl archive skip {stream} 0 --dry-run", given=archived, changes=None, since="2ec14c71")
-    yield change("weir_ArchiveStream AFFECTED=stream", "weirctl archive undo {stream}", since="2ec14c71",
+    yield change("weir_ReduceArchive AFFECTED=stream", "weirctl archive skip {stream} 0 --dry-run", given=archived, changes=None)
+    yield change("weir_ArchiveStream AFFECTED=stream", "weirctl archive undo {stream}",
                  given=(*archived, "weirctl stream retention {stream} 2"))
     yield change("weir_ReduceArchive AFFECTED=stream", "weirctl archive reinitialize --accept-loss", given=archived, changes=None)
     yield change("weir_DeleteArchivedRecords AFFECTED=stream", "weirctl stream archive {stream} --off --accept-loss", given=archived)
@@ -330,10 +329,10 @@ def methods():
     yield frames("SIZES", SEE, shows=ANY_ROW, any_action=True)
     of_app = {"shows": "{app}", "lookups": "kinesis:ListShards", "any_action": True}
     yield frames("SIZES", "weir_DescribeApplication app", **of_app)
-    yield frames("FLOWS", "weir_DescribeApplication app", {1: 1}, given="weirctl app reset {app} --from trim-horizon", since="2ec14c71", **of_app)
+    yield frames("FLOWS", "weir_DescribeApplication app", {1: 1}, given="weirctl app reset {app} --from trim-horizon", **of_app)
     for method, (check, rule) in USER_METHODS.items():
         if method == "SPACE":
-            yield frames(method, rule, since="2ec14c71")
+            yield frames(method, rule)
         elif method in ("RISKS", "FLOW_ACKNOWLEDGE", "TEAMS", "TEAM_CONTROL", "UPGRADE_STATUS", "UPGRADE_FINISH"):
             yield frames(method, rule, is_released=False)
         elif method in ("LOCATE", "DELETE_RECORDS"):

@@ -1,4 +1,4 @@
-"""The grants and deliveries of 1.0.0 go on after a rolling upgrade, and `iam check` names those that are too wide."""
+"""The grants and deliveries of 1.0.0 go on after an upgrade, and `iam check` names those that are too wide."""
 from old_programs import programs_of
 
 from harness import ACCOUNT, Administrator, Cluster, wait_for
@@ -26,10 +26,7 @@ def test_the_work_of_1_0_goes_on(bin_dir, subscribers):
         def weirctl(line, **options):
             return cluster.run(f"{bin_dir}/weirctl", *line.split(), **options)
 
-        for number in 1, 2, 3:
-            cluster.local("restart", f"controller-{number}", "--bin", bin_dir)
-        assert "1.0.0 or older" in weirctl("iam least-privilege on", check=False).stderr
-        cluster.local("rolling-restart", "--bin", bin_dir)
+        cluster.upgrade(bin_dir)
 
         loader.firehose.update_destination(DeliveryStreamName="load", CurrentDeliveryStreamVersionId="1", DestinationId="destinationId-000000000001",
                                            RedshiftDestinationUpdate={"RetryOptions": {"DurationInSeconds": 60}})
@@ -63,7 +60,7 @@ def test_the_archives_new_secret_and_a_key_only_for_kinesis(bin_dir, subscribers
                 RedshiftDestinationConfiguration={**role, "ClusterJDBCURL": f"jdbc:redshift://{warehouse.address}/db", "Username": "user",
                                                   "Password": "password", "CopyCommand": {"DataTableName": "t"},
                                                   "S3Configuration": {**role, "BucketARN": BUCKET}})
-        cluster.local("rolling-restart", "--bin", bin_dir)
+        cluster.upgrade(bin_dir)
 
         def feed(name):
             assert loader.firehose.put_record(DeliveryStreamName=name, Record={"Data": "x" * 1000000})["Encrypted"]

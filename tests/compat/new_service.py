@@ -2,7 +2,7 @@
 """A new AWS service is its own folder and two lines, and a cluster gets it by a rolling upgrade.
 
 The tree is copied to build/new-service, gets the folder sample/ as broker/gateway/sample and the two LINES, and
-is built. A cluster of 557dabd is upgraded to it one process at a time. After every step, all role sessions issued so far work at all
+is built. A cluster of the last release is upgraded to it one process at a time. After every step, all role sessions issued so far work at all
 brokers, old and new.
 
 usage: new_service.py"""
@@ -20,9 +20,8 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(os.path.dirname(HERE), "integration"))
 from cluster import TREE, Cluster, alone, expect, making, patient, run_all, wait_until, with_modules  # noqa: E402
 from harness.clients import assume_role, client, create_role, endpoint, error_of, policy  # noqa: E402
-from old_programs import SERVERS, compile_programs, programs_of  # noqa: E402
+from old_programs import SERVERS, compile_programs, programs_of, releases  # noqa: E402
 
-RELEASE = "557dabd"
 LINES = {"lib/aws/services.def": 'SERVICE(SAMPLE, sample, "sample")\n',
          "lib/access/operations.def": '#include "broker/gateway/sample/rules.def"\n'}
 ALLOWED = ["kinesis:*", "dynamodb:*", "cloudwatch:*", "firehose:*", "sample:Ping"]
@@ -139,15 +138,15 @@ class Upgrade:
                 use_first_services(self.cluster, credentials, broker)
 
     def first_broker(self):
-        """It gets the keys of four services from controllers that do not know its fifth."""
+        """It gets the keys of the other services from controllers that do not know its new one."""
         self.step("broker-1")
         user = new_user(self.cluster, "midway")
         use_first_services(self.cluster, user, 0)
         expect_rejected(call_sample(self.cluster, user, 0), 503, "ServiceUnavailable")
 
     def controllers(self):
-        """The upgraded broker gets the fifth key without a restart. The largest session of the release is still the largest, and
-        old brokers accept it with the fifth key in it."""
+        """The upgraded broker gets the new key without a restart. The largest session of the release is still the largest, and
+        old brokers accept it with the new key in it."""
         active = self.cluster.active_controller()
         for name in sorted((n for n in self.cluster.names() if n.startswith("controller")), key=lambda n: n == active):
             self.step(name)
@@ -176,7 +175,7 @@ class Upgrade:
 
 
 def a_new_service_is_its_own_folder_and_two_lines():
-    old = programs_of(RELEASE)
+    old = programs_of(releases()[-1])
     home = os.path.join(TREE, "build", "new-service")
     with making(home):
         programs = build_with_sample(home)

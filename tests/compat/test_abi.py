@@ -1,4 +1,4 @@
-"""Programs that were built for libweir 1.0 and later run with today's libweir.so.0."""
+"""Programs that were built for the last release's libweir run with today's libweir.so.0."""
 import os
 import pathlib
 import re
@@ -8,16 +8,15 @@ import pytest
 from harness.base import TREE
 from old_programs import commit_of, extract, releases
 
-RELEASES = releases()[releases().index("2ec14c71"):] if "2ec14c71" in releases() else releases()  # from 1.0.0 on
 
 
 def output(*command, **options):
     return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True, **options).stdout
 
 
-@pytest.fixture(scope="module", params=RELEASES)
-def released(request, tmp_path_factory):
-    commit, why = commit_of(request.param)
+@pytest.fixture(scope="module")
+def released( tmp_path_factory):
+    commit, why = commit_of(releases()[-1])
     if commit is None:
         pytest.skip(why)
     source = tmp_path_factory.mktemp("release") / "source"

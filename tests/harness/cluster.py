@@ -33,7 +33,6 @@ class Cluster:
         self.console, self.archivists, self.kafka = console, archivists, kafka
         self.env = None
         self.may_exit = None  # the names of the processes that may exit with an error; None: all
-        self.may_crash = set()  # the names of the processes that run an old release with a known segmentation fault
 
     def __enter__(self):
         try:
@@ -86,6 +85,14 @@ class Cluster:
         result = subprocess.run(command, capture_output=True, text=True, timeout=patient(120))
         expect(result.returncode == 0, f"weir-local up failed: {result.stdout}{result.stderr}")
         self.load_env()
+
+    def upgrade(self, bin_dir, finishes=True):
+        """Stops all processes, and starts them with other programs: the way from releases before 1.3."""
+        self.local("down")
+        self.bin = os.path.abspath(bin_dir)
+        self.up()
+        if finishes:
+            wait_until(lambda: self.run("weirctl", "upgrade", "finish", check=False).returncode == 0, 60, "the upgrade cannot be finished")
 
     def load_env(self):
         text = subprocess.run([LOCAL, "env", "--dir", self.dir], check=True, capture_output=True, text=True).stdout

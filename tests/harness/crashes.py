@@ -57,8 +57,6 @@ def of_cluster(cluster):
                 yield f"{home}/log:{number}: {line}"
         for line in lines_of(home / "exits"):
             pid, status = map(int, line.split())
-            if home.name in cluster.may_crash and status - 128 == signal.SIGSEGV:
-                continue
             if status - 128 in SIGNALS | {signal.SIGPIPE}:
                 yield f"{home.name} (process {pid}) crashed with {signal.Signals(status - 128).name}"
             elif 0 < status < 128 and cluster.may_exit is not None and home.name not in cluster.may_exit:

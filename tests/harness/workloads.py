@@ -6,14 +6,12 @@ import pathlib
 import re
 import select
 
-from .base import wait_for
 from .checkers import KEYS, Guarantee, key_of, wrong_totals
 from .clients import ACCOUNT
 from .iceberg import Lakehouse
 from .kafka_load import PARTITIONS, TOPIC, KafkaLoad, of_source
 from .network import HUB
 from .postgres import Postgres
-from .retries import attempt
 
 AT_LEAST_ONCE, ONCE, ORDERED = Guarantee.AT_LEAST_ONCE, Guarantee.ONCE, Guarantee.ORDERED
 WORKLOADS = []
@@ -114,10 +112,8 @@ def consumer(s):
 
 @workload
 def kafka(s):
-    """After an upgrade the stream exists, and has a record that is not in the topic."""
-    if not s.site.older:
-        s.site.create(TOPIC, PARTITIONS)
-    wait_for("the switch", 60, lambda: attempt(lambda: s.site.run(f"{s.site.bin}/weirctl", "stream", "kafka", TOPIC, "on"), "older version"))
+    s.site.create(TOPIC, PARTITIONS)
+    s.site.ctl("stream", "kafka", TOPIC, "on")
     s.kafka = KafkaLoad(s)
     flow = s.flow("kafka-native", s.sources["kafka"], ONCE | ORDERED)
     s.repeat(flow.name, lambda: flow.replace(of_source(flow.source, map(str.encode, read_stream(s, TOPIC)))), only_when_watched=True)
@@ -224,8 +220,7 @@ def queue_over_stream(s):
         # A receive may be short in a backlog too: it ends where a piece of the archive does.
         return len(records) == 10 or any(n < flow.source.sent - 2 * KEYS for n in flow.numbers(bodies))
     attributes, unacknowledged = {"VisibilityTimeoutSeconds": 5, "DeadLetterConfiguration": {"TargetType": "NONE"}}, set()
-    start = {"StartingPosition": {"Type": "TRIM_HORIZON"}} if s.site.older else {}  # from LATEST, 0.3.0 can skip the first records
-    queue = s.admin.kinesis.create_queue(QueueName="tasks", StreamConfigurationList=[{"StreamARN": arn("kinesis", "stream/archived"), **start}],
+    queue = s.admin.kinesis.create_queue(QueueName="tasks", StreamConfigurationList=[{"StreamARN": arn("kinesis", "stream/archived")}],
                                          QueueAttributes=attributes)["QueueDescription"]["QueueARN"]
     flow = s.flow("stream-queue", s.sources["archived"], ONCE, ["queue/archived/tasks", "ledger/"])
     s.repeat(flow.name, poll)

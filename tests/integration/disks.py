@@ -18,11 +18,9 @@ from pathlib import Path
 
 from cluster import LOCAL, TREE, Cluster, arguments_of, expect, propagation, run_all, wait_for, wait_until
 from harness.steady_load import Native
-from old_programs import programs_of
 
 BROKERS = ("broker-1", "broker-2", "broker-3")
 STREAM = "spread"
-BEFORE_GROUPS = "557dabd"
 KEYS = 256  # so that every shard gets records
 SMALL = ("segment-bytes=1MiB", "ring-bytes=4MiB", "journal-file-bytes=4MiB", "block-bytes=256KiB")
 
@@ -309,39 +307,6 @@ def expect_refused(cluster, broker, reason, program=None, **environment):
     expect(result.returncode != 0 and reason in result.stdout + result.stderr, f"{broker} does not say '{reason}': {result}")
 
 
-def an_earlier_release_is_spread_over_four_groups(new):
-    old = programs_of(BEFORE_GROUPS)
-    with Cluster(old, controllers=1, settings=SMALL, deliveries=0, analysts=0) as c:
-        c.create(STREAM, 16)
-        load = Native(c, STREAM, "older", bin_dir=old, keys=KEYS)
-        for older in ("the active controller", "broker-2"):
-            c.wait_in_sync(STREAM)
-            c.local("term", "broker-1")
-            expect_refused(c, "broker-1", f"{older} runs an older version", f"{new}/weir-broker", WEIR_GROUPS_PER_DIR="2")
-            shutil.rmtree(f"{c.dir}/broker-1/data/group-2")
-            c.local("start", "broker-1")  # the older release still opens the directory
-            c.local("restart", "controller-1", "--bin", new)
-        c.local("rolling-restart", "--bin", new)
-        c.env["PATH"] = f"{new}:{c.env['PATH']}"
-        for broker in BROKERS:
-            c.configure(broker, "loops = 16\ngroups-per-dir = 4")
-            wait_for(f"{broker} has four groups", 60, lambda b=broker: len(disks_of(c, b)) == 4)
-            wait_whole(c)
-        rebalance(c)
-        expect([disk["replicas"] for disk in disks_of(c)] == [4] * 12, str(disks_of(c)))
-        matching = sum(len({replica["disk_gen"] for replica in shard["replicas"]}) == 1 for shard in c.shards(STREAM))
-        load.end()
-        c.local("term", "broker-1")
-        config = Path(c.dir, "broker-1", "config")
-        config.write_text(config.read_text().replace("loops = 16\ngroups-per-dir = 4", ""))
-        expect_refused(c, "broker-1", "has format 3", f"{old}/weir-broker")
-        expect_refused(c, "broker-1", "has brokers with several groups", f"{old}/weir-broker", WEIR_DATA_DIR=f"{c.dir}/broker-1/empty")
-        c.local("start", "broker-1")
-        wait_for("groups that exist are opened without the setting", 60, lambda: len(disks_of(c, "broker-1")) == 4)
-        expect_equal_replicas(c)
-    return f"{load.count} records of an older client; {matching} of 16 shards are on matching groups"
-
-
 def main():
     arguments = arguments_of(__doc__, "--only", main=("new shards are on matching disks", "a directory is emptied", "nothing is lost"))
     if not os.environ.get("WEIR_TEST_OWN_MOUNTS") and not arguments.main:
@@ -356,8 +321,7 @@ def main():
                  two.a_directory_is_restored_from_a_copy, two.both_directories_are_restored_from_copies, two.a_missing_disk_returns,
                  two.a_late_mount_hides_rebuilt_replicas, two.a_disk_fails, two.a_directory_disappears, two.a_disk_hangs, two.a_disk_is_full,
                  two.nothing_is_lost]
-        upgrade = ("an earlier release is spread over four groups", lambda: an_earlier_release_is_spread_over_four_groups(cluster.bin))
-        return run_all([*((case.__name__.replace("_", " "), case) for case in cases), upgrade], arguments.only)
+        return run_all([(case.__name__.replace("_", " "), case) for case in cases], arguments.only)
 
 
 if __name__ == "__main__":

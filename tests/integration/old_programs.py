@@ -26,8 +26,8 @@ def releases():
 
 
 def commit_of(release=None):
-    """(the commit, None), or (None, why it is not there). Without an argument: the oldest release."""
-    release = release or releases()[0]
+    """(the commit, None), or (None, why it is not there). Without an argument: the last release."""
+    release = release or releases()[-1]
     if not shutil.which("git"):
         return None, f"there is no git to read commit {release} with"
     found = subprocess.run(["git", "-C", TREE, "rev-parse", "--verify", "--quiet", release + "^{commit}"], capture_output=True,
@@ -84,9 +84,9 @@ def programs_of(release):
 
 
 def build_old():
-    """(the directory of the oldest release's programs, its name), or (None, why there are none)."""
+    """(the directory of the last release's programs, its name), or (None, why there are none)."""
     try:
-        return programs_of(releases()[0]), releases()[0]
+        return programs_of(releases()[-1]), releases()[-1]
     except Skipped as why:
         return None, str(why)
 

@@ -154,10 +154,8 @@ def test_a_worker_whose_name_is_taken_ends(client, stream):
 
 
 @pytest.mark.skipif(sys.version_info < (3, 11), reason="the modules of tests/integration need Python 3.11")
-@pytest.mark.parametrize("release", [None, "2ec14c71"])
-def test_a_lag_in_the_archive_is_an_upper_bound(bin_dir, monkeypatch, release):
+def test_a_lag_in_the_archive_is_an_upper_bound(bin_dir, monkeypatch):
     from archived import archived
-    from old_programs import programs_of
 
     def handle(batch):
         lags.append((batch.records_behind, batch.behind_is_upper_bound))
@@ -165,7 +163,7 @@ def test_a_lag_in_the_archive_is_an_upper_bound(bin_dir, monkeypatch, release):
             consumer.close()
 
     lags = []
-    with archived(programs_of(release) if release else bin_dir) as archive:
+    with archived(bin_dir) as archive:
         records = archive.create("orders")
         for _ in range(3):  # roll batches lie between them
             records.put(10)

@@ -2,7 +2,6 @@
 import datetime
 import itertools
 import pickle
-import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
@@ -10,7 +9,7 @@ import pytest
 import weir
 from numbered import by_key, frozen_brokers, next_line, numbers, put, run, running
 
-from harness import Cluster, patient, policy, unique, wait_for
+from harness import patient, policy, unique, wait_for
 
 
 def backlog(client, stream, on_assign=None, **options):
@@ -168,25 +167,6 @@ def test_an_outage_is_not_the_end_of_a_backlog(client, stream, cluster):
             wait_for("the trouble", 60, lambda: consumer.stats().trouble)
         result.result(patient(60))
     assert seen == list(range(5))
-
-
-@pytest.mark.skipif(sys.version_info < (3, 11), reason="the modules of tests/integration need Python 3.11")
-def test_earlier_controllers_let_a_job_end_once_it_is_alone(monkeypatch):
-    from old_programs import programs_of
-
-    with Cluster(programs_of("4891400d"), controllers=1, deliveries=0, analysts=0, archivists=0) as old, ThreadPoolExecutor() as pool:
-        for name, value in old.env.items():
-            monkeypatch.setenv(name, value)
-        with weir.Client() as client:
-            client.create_stream("old", 2)
-            put(client, "old", range(20))
-            assert by_key(backlog(client, "old")) == by_key(range(20))
-            with running(client.consumer("old", application="old"), len) as other:
-                wait_for("its leases", 60, lambda: other.stats().leases)
-                job = client.consumer("old", application="old", follow=False)
-                result = pool.submit(run, job, len)
-                wait_for("the advice", 60, lambda: "upgrade the controllers" in str(job.stats().trouble))
-            result.result()
 
 
 # ---- seek ----

@@ -1,5 +1,4 @@
 weir_program(weir-consume-worker SOURCES consume_worker.c LINK weir_client)
-weir_program(weir-define SOURCES define.c LINK weir_client)
 weir_program(weir-probe SOURCES probe.c LINK weir_client)
 weir_program(weir-clone-producer SOURCES clone_producer.c LINK weir_client)
 

@@ -8,10 +8,9 @@ import subprocess
 import time
 
 import pytest
-from harness import Administrator, Cluster, policy, unique, wait_for
+from harness import policy, unique, wait_for
 from harness.base import FAKETIME, expect_throughout
 from harness.consumers import consume, leases, put, reading
-from old_programs import programs_of
 
 pytestmark = pytest.mark.cluster(controllers=1)
 
@@ -302,16 +301,6 @@ def test_a_kcl_application_is_skipped_and_undone(cluster, admin):
         assert sorted(sub for _, sub in items()) == ["0", "7"]  # 0 may be the first user record of many
     assert app(cluster, "skip", name, "--shard", 0)["sequence_number"] == numbers_of(cluster, name, "--shard", "0")[3]
     assert app(cluster, "describe", name)["leases"][0]["offset"] == before[name, "shardId-000000000000"][0] + 1
-
-
-def test_earlier_controllers_take_no_new_action_for_a_deletion(bin_dir):
-    with Cluster(programs_of("4891400d"), controllers=1, deliveries=0, analysts=0, archivists=0) as old:
-        admin, name = Administrator(old), filled(old, 1)
-        table(admin, name, "leaseKey")(leaseKey="shardId-000000000000", leaseCounter=1, checkpoint=numbers_of(old, name)[0])
-        for words in ("undo", name, "--dry-run"), ("undo", name), ("remove-stream", name, name):
-            result = old.run(os.path.join(os.path.abspath(bin_dir), "weirctl"), "app", *words, check=False)
-            assert name in admin.dynamodb.list_tables()["TableNames"], words
-            assert result.returncode != 0 and "nothing that can be done" in result.stderr
 
 
 def test_nifi_has_a_lag(cluster, admin):

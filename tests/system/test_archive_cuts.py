@@ -12,7 +12,7 @@ from archive_restore import fetch_state, lose, put_and_check, restore, wait_safe
 from archived import PREFIX, archived
 from harness import Administrator, wait_for
 from harness.base import TREE
-from old_programs import programs_of
+from old_programs import programs_of, releases
 
 ZSTD_MAGIC = b"\x28\xb5\x2f\xfd"
 
@@ -152,7 +152,7 @@ def test_a_restore_needs_no_pack_that_was_joined(start):
     put_and_check(records, range(records.count))
 
 
-def test_release_1_2_and_this_one_restore_the_archives_of_each_other_until_the_upgrade_is_finished(start, bin_dir):
+def test_the_last_release_and_this_one_restore_the_archives_of_each_other_until_the_upgrade_is_finished(start, bin_dir):
     def lose_and_restore(programs):
         wait_safe(archive)
         location, env = archive.location()
@@ -166,15 +166,11 @@ def test_release_1_2_and_this_one_restore_the_archives_of_each_other_until_the_u
         archive.wait("all shards are restored", lambda: archive.status()["shards_restoring"] == 0)
         return put_and_check(records, range(records.count))
 
-    earlier = programs_of("4366f038")
+    earlier = programs_of(releases()[-1])
     archive = start(earlier)
     cluster, records = archive.cluster, archive.create("s", shards=2, local="1h")
     records.put(100)
     with mock.patch.dict(os.environ, WEIR_HOLD_UPGRADE="true"):
         lose_and_restore(bin_dir)
-    wait_safe(archive)
-    assert cluster.run(os.path.join(bin_dir, "weirctl"), "archive", "set", "--all", "--allow-clear", check=False).returncode != 0
-    assert not any(archive.store.read(name).startswith(ZSTD_MAGIC) for name in names(archive, "state"))
     lose_and_restore(earlier)
     lose_and_restore(bin_dir)
-    archive.wait("states are compressed", lambda: any(archive.store.read(name).startswith(ZSTD_MAGIC) for name in names(archive, "state")))

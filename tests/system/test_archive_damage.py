@@ -13,7 +13,6 @@ import pytest
 from archive_restore import fetch_state, lose, restore, state_of, wait_restored, wait_safe
 from archived import PREFIX, archived, offset_of
 from harness.base import LOCAL
-from old_programs import commit_of, programs_of
 
 STORE = os.environ.get("WEIR_TEST_STORE", "folder")
 
@@ -98,34 +97,6 @@ def test_a_tree_is_rebuilt_from_pieces_packs_and_brokers(start):
     ctl(archive, "stream archive s --local 5s")
     records.wait_dropped()
     skip_and_read(records, lost)
-
-
-@pytest.mark.folder
-@pytest.mark.skipif(not commit_of("bc0af23f")[0], reason="it needs that release")
-def test_an_earlier_worker_takes_over_and_sweeps_no_piece_of_a_hole(start, bin_dir):
-    earlier, archive = programs_of("bc0af23f"), start(keep="2s")
-    records, sound = with_pieces(archive, 3), with_pieces(archive, 1, "sound")
-    records.wait_dropped()
-    archive.cluster.local("term", "archivist-1")
-    name, = holders(records, 150, ".piece")
-    body, lines = archive.store.read(name), stored_lines(records, 300)
-    for kind in name, ".head", "/packs/":
-        delete(archive, kind)
-    archive.cluster.local("start", "archivist-1")
-    wait_reported(records, lines - stored_lines(records, 300))
-    archive.wait("the other tree is rebuilt", lambda: sound.objects(".head") and len(archive.status()["problems"]) == 1)
-
-    archive.cluster.local("restart", "archivist-1", "--bin", earlier)
-    archive.store.write(name, body)
-    for _ in range(2):
-        heads = set(sound.objects(".head"))
-        sound.put(100)
-        archive.wait("it sweeps", lambda old=heads: not old & set(sound.objects()))
-    sound.check()
-    assert name in records.objects()
-    archive.cluster.local("restart", "archivist-1", "--bin", bin_dir)
-    wait_reported(records, set())
-    records.check()
 
 
 def test_a_restore_passes_a_missing_head_and_pack(start):

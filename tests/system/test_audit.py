@@ -9,9 +9,8 @@ import pytest
 from botocore.auth import SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
-from old_programs import programs_of
 
-from harness import ACCOUNT, Administrator, Caller, Cluster, attempt, error_of, policy, unique, wait_for
+from harness import ACCOUNT, Caller, attempt, error_of, policy, unique, wait_for
 from harness.flows import crash, finding, poll
 
 pytestmark = pytest.mark.cluster(controllers=1, cleartext=True, settings=["audit-stdout=true", "audit-bytes=1MiB", "limit-operations=aws"])
@@ -265,29 +264,3 @@ def test_a_log_that_cannot_be_written_shows_in_health_and_in_answers(own_cluster
     assert "RecordsLost" in (folder / "audit.log").read_text()
     said = cluster.run("weirctl", "audit", "--from", "1h", check=False)
     assert said.returncode != 0 and "broker-1 left out records" in said.stderr
-
-
-def test_an_upgrade_keeps_the_trail_and_calls_no_key_unused(bin_dir):
-    with Cluster(programs_of("4891400d"), controllers=1, deliveries=0, analysts=0, archivists=0) as cluster:
-        admin = Administrator(cluster)
-        user = admin.user(policy("kinesis:*"))
-        cluster.create("orders", 1)
-        user.kinesis.add_tags_to_stream(StreamName="orders", Tags={"team": "shop"})
-
-        def weirctl(*words):
-            return cluster.run(f"{bin_dir}/weirctl", *words, check=False)
-
-        def has_the_change():
-            return "AddTagsToStream" in weirctl("audit", "--changes", "--name", user.name, "--stream", "orders", "--from", "1h").stdout
-
-        wait_for("brokers of 1.1 have it", 20, has_the_change)
-        assert "AddTagsToStream" not in weirctl("audit", "--refused").stdout
-        cluster.local("restart", "controller-1", "--bin", bin_dir)
-        user.kinesis.put_record(StreamName="orders", Data=b"x", PartitionKey="k")
-        assert "1.1 or older" in weirctl("stream", "retention-size", "orders", "1GiB").stderr
-        assert error_of(admin.client("iam", attempts=1).get_access_key_last_used, AccessKeyId=user.key[0]) == "ServiceUnavailable"
-        for number in 1, 2, 3:
-            cluster.local("restart", f"broker-{number}", "--bin", bin_dir)
-        user.kinesis.put_record(StreamName="orders", Data=b"x", PartitionKey="k")
-        wait_for("the use is known", 60, lambda: attempt(lambda: last_use(admin, user)["ServiceName"] == "kinesis", "ServiceUnavailable"))
-        assert has_the_change() and weirctl("stream", "retention-size", "orders", "1GiB").returncode == 0

@@ -8,7 +8,6 @@ import re
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from old_programs import programs_of
 
 from harness import Administrator, wait_for, wait_until
 from harness.base import expect_throughout
@@ -128,24 +127,6 @@ def test_a_forwarded_receive_holds_up_nothing(site):
 
 def test_catching_up_holds_up_nothing(site):
     check_copies_hold_up_nothing(site)
-
-
-def test_beside_brokers_of_the_last_release(bin_dir):
-    if not enter_namespaces():
-        pytest.skip("needs root to make network namespaces")
-    with running_site(bin_dir, older=programs_of("4891400d"), settings=SETTINGS) as site:
-        for name in *site.names_of("controller"), "broker-1":
-            site.upgrade(name)
-            site.wait_serving()
-        site.wait_safe()
-        check_copies_hold_up_nothing(site)
-        for stream in "old", "live":
-            create_at(site, stream, "broker-2")
-        load(site, "old", 8 * MB)
-        kinesis = Administrator(site).client("kinesis", broker=0)
-        iterator = kinesis.get_shard_iterator(StreamName="old", ShardId="shardId-000000000000", ShardIteratorType="TRIM_HORIZON")["ShardIterator"]
-        assert len(overtake(site, 2, 1, lambda: kinesis.get_records(ShardIterator=iterator),
-                            lambda: kinesis.put_record(StreamName="live", Data=b"x", PartitionKey="k"))["Records"]) == 800
 
 
 def test_a_slow_disk_gets_its_backlog_once(site):

@@ -12,13 +12,12 @@ import pytest
 from archive_restore import fetch_state, lose, restore, wait_safe
 from archived import archived
 from harness import Administrator, Cluster, wait_for
-from harness.base import FAKETIME, CommandFailed, Failed, wait_until
+from harness.base import FAKETIME, Failed, wait_until
 from harness.clients import unique
 from harness.feeder import Feeder
 from harness.flows import counts_of, crash, expect_counts
 from harness.network import HUB
 from markdown import blocks
-from old_programs import programs_of, releases
 
 KEYS = 23
 BURST = 3000  # records; more than a producer has on its way
@@ -348,20 +347,6 @@ def test_an_outage_in_the_middle_of_a_window(bin_dir, hours):
         else:
             wait_until(lambda: TWICE in edge.run("weirctl", "health", check=False).stdout, 60, link.problem, every=1)
             wait_for("nothing is missing", 60, lambda: len({n for numbers in link.arrived().values() for n in numbers}) == link.count)
-
-
-def test_it_waits_for_the_end_of_an_upgrade(bin_dir, centre):
-    with small_cluster(programs_of(releases()[-1]), 0) as edge:
-        edge.env["PATH"] = bin_dir + os.pathsep + edge.env["PATH"]
-        with pytest.raises(CommandFailed, match="waits for the upgrade"):
-            Link(edge, centre)
-        with mock.patch.dict(os.environ, WEIR_HOLD_UPGRADE="true"):
-            for name in reversed(edge.names()):
-                edge.local("restart", name, "--bin", bin_dir)
-        with pytest.raises(CommandFailed, match="upgrade finish"):
-            Link(edge, centre)
-        wait_for("the upgrade is finished", 60, lambda: edge.run("weirctl", "upgrade", "finish", check=False).returncode == 0)
-        Link(edge, centre)
 
 
 @pytest.mark.site

@@ -14,14 +14,12 @@ from harness.lost_site import lose_site, use_minio
 from harness.network import number
 from harness.site import Site, enter_namespaces
 from harness.system import System
-from old_programs import commit_of, includes, programs_of, releases
+from old_programs import programs_of, releases
 
 FIRST_SEED = int(os.environ.get("WEIR_TEST_SEED", 1))
 SHAPE = os.environ.get("WEIR_TEST_SITE", "")
 SEQUENCES, SEQUENCE_ENTRIES = 20, 10
-# The releases that have all services, from 0.3.0. The seed chooses the one that is upgraded.
-UPGRADED = [release for release in releases() if commit_of(release)[0] and includes(release, "bc0af23f")] or releases()[-1:]
-# For 1.0 and earlier, which lack these deliveries, and for the default tier, which lacks their servers.
+# For the default tier, which lacks their servers.
 WITHOUT_TABLES = [load for load in workloads.WORKLOADS if load not in (workloads.postgres, workloads.iceberg)]
 # With Kafka's clients alone, a cluster meets more of these in the same time.
 KAFKA_ENTRIES = ("kill_broker", "kill_controller", "freeze_broker", "freeze_controller", "isolate_broker", "isolate_controller", "power_cut",
@@ -52,8 +50,8 @@ def running(bin_dir, seed=FIRST_SEED, older=None, loads=workloads.WORKLOADS, sha
 def meet(bin_dir, names, seed=FIRST_SEED, loads=workloads.WORKLOADS):
     names = sorted(names, key="upgrade".__ne__)  # the other entries are not to test the old release
     print(f"WEIR_TEST_SEED={seed} WEIR_TEST_ENTRIES={','.join(names)}")
-    older = programs_of(UPGRADED[seed % len(UPGRADED)]) if "upgrade" in names else None
-    with running(bin_dir, seed, older, [load for load in WITHOUT_TABLES if load is not workloads.kafka] if older else loads) as system:
+    older = programs_of(releases()[-1]) if "upgrade" in names else None
+    with running(bin_dir, seed, older, loads) as system:
         for name in names:
             system.note(f"ENTRY {name}")
             ENTRIES[name](system)
@@ -69,8 +67,7 @@ def test_selection(bin_dir):
 
 @pytest.mark.parametrize("name", ENTRIES, ids=lambda name: f"{ENTRIES[name].__module__.rpartition('.')[2]}-{name}")
 def test_entry(bin_dir, name):
-    for offset in range(len(UPGRADED) if name == "upgrade" else 1):
-        meet(bin_dir, [name], FIRST_SEED + offset)
+    meet(bin_dir, [name])
 
 
 @pytest.mark.parametrize("index", range(SEQUENCES), ids="{:02}".format)

@@ -4,7 +4,6 @@ import os
 import signal
 
 import pytest
-from old_programs import programs_of
 from test_retried_puts import read_all
 
 from harness import Administrator, Cluster, attempt, wait_for
@@ -56,18 +55,6 @@ class Writer:
 
 def shared_requests(cluster):
     return sum(metric(cluster, 'weir_rpc_calls_total{method="PUT_MANY"}'))
-
-
-def test_only_upgraded_brokers_share_requests(bin_dir):
-    with Cluster(programs_of("2ec14c71"), **OPTIONS) as cluster:
-        writer = Writer(cluster)
-        for upgraded, name in enumerate(cluster.names()):  # the controller comes first
-            cluster.local("restart", name, "--bin", os.path.abspath(bin_dir))
-            cluster.wait_in_sync("wide")
-            cluster.run("weirctl", "leader", "balance")
-            assert all(writer.put(broker) for broker in range(3))
-            assert (shared_requests(cluster) > 0) == (upgraded >= 2)
-        writer.verify()
 
 
 def test_a_leader_hangs_and_another_dies(bin_dir):

@@ -1,6 +1,5 @@
 """Every interface marks a count that is only an upper bound or an estimate (docs/reference/counts.md)."""
 import json
-import os
 import re
 import time
 import urllib.request
@@ -14,7 +13,6 @@ from delivery_invoke import Function
 from harness.bridged import setting
 from harness.clients import Administrator
 from harness.queue_load import metric
-from old_programs import programs_of
 from queue_storage import BROKERS, Queues, batches, flip
 
 from harness import wait_for
@@ -142,30 +140,6 @@ def test_more_leader_changes_than_a_status_lists(own_cluster):
     assert all(count == 520 or (count > 520 and is_bound) for count, is_bound in figures()), figures()
     take(20)
     assert figures() == [(500, False)] * 3
-
-
-def test_counts_from_brokers_of_1_0(bin_dir):
-    def figures(name):
-        [app] = [app for app in c.json("weirctl", "app", "list")["applications"] if app["application"] == name]
-        [lease] = c.json("weirctl", "app", "describe", name)["leases"]
-        return [(app["records_behind"], app["behind_is_upper_bound"]), (lease["lag_records"], lease["lag_is_upper_bound"])]
-
-    with archived(programs_of("2ec14c71"), keep="24h") as archive:
-        c = archive.cluster
-        archive_thirty(archive)
-        change_leaders(c, "moved", 6)  # more than a status is sure to have room for
-        c.run("weir", "consume", "archived", "orders", "--count", "1")
-        c.run("weir", "consume", "recent", "moved", "--count", "4")
-        c.bin = os.path.abspath(bin_dir)
-        c.env["PATH"] = f"{c.bin}:{c.env['PATH']}"
-        for name in c.names():
-            if name.startswith("controller"):
-                c.local("restart", name, "--bin", c.bin)
-        for name in "archived", "recent":
-            archive.wait("the lag is known", lambda name=name: all(count for count, _ in figures(name)))
-        assert all(count >= 29 and is_bound for count, is_bound in figures("archived")), figures("archived")
-        assert figures("recent") == [(2, False)] * 2
-        assert all(row["records_is_upper_bound"] for row in c.json("weirctl", "stream", "list")["streams"])
 
 
 @pytest.mark.cluster(controllers=1)

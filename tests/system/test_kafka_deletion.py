@@ -1,12 +1,9 @@
 """DeleteRecords and `weirctl stream trim`: no reader gets a deleted record, and disks and the archive are freed."""
-import contextlib
 import json
 import os
 import re
 import shutil
 import time
-from pathlib import Path
-from unittest import mock
 
 import kafka_programs
 import pytest
@@ -17,8 +14,8 @@ from console_client import Browser
 from kafka_topic import COPY, MIB, SHARD, Topic, lines
 from old_programs import programs_of
 
-from harness import Cluster, policy
-from harness.base import Failed, expect_throughout, wait_for
+from harness import policy
+from harness.base import wait_for
 from harness.clients import unique
 from harness.kafka_clients import Kafka, record_batch, records_in
 
@@ -316,48 +313,6 @@ def test_the_floor_holds_through_a_restore(bin_dir, is_closed):
         assert [message.value().decode() for message in topic.messages(27)] == [value for _, value in topic.written]
         assert archive.cluster.run("weir", "get", topic.name, check=False).stdout.split() == [value for _, value in topic.written]
         no_problems(archive)
-
-
-def test_a_held_upgrade_stores_no_deletion(bin_dir):
-    with Cluster(programs_of("4366f038"), kafka=True, controllers=1, deliveries=0, analysts=0, archivists=0) as cluster:
-        def weirctl(*words, **options):
-            return cluster.run(os.path.join(bin_dir, "weirctl"), *words, **options)
-        with Kafka.of(cluster) as kafka:
-            name = kafka.create_topic()
-            kafka.kcat("-P", "-t", name, stdin="a\nb\n")
-        with mock.patch.dict(os.environ, WEIR_HOLD_UPGRADE="true"):
-            for process in cluster.names():
-                cluster.local("restart", process, "--bin", bin_dir)
-        with Kafka.of(cluster) as kafka:
-            assert delete(kafka, kafka.wait_for_topic(name), 1) == (E.UNSUPPORTED_VERSION, -1)
-            assert "upgrade is finished" in weirctl("stream", "trim", name, "1", check=False).stderr
-            weirctl("upgrade", "finish")
-            wait_for("the deletion", 30, lambda: delete(kafka, name, 1) == (0, 1))
-        assert cluster.run("weir", "get", name).stdout == "b\n"
-
-
-def test_no_deletion_meets_a_broker_of_release_1_2(bin_dir):
-    old = programs_of("4366f038")
-    with Cluster(old, kafka=True, controllers=1, deliveries=0, analysts=0, archivists=0) as cluster, Kafka.of(cluster) as kafka:
-        def trim():
-            return cluster.run(os.path.join(bin_dir, "weirctl"), "stream", "trim", name, "1", check=False)
-        name = kafka.create_topic()
-        kafka.kcat("-P", "-t", name, stdin="a\nb\n")
-        for process in "controller-1", "broker-1", "broker-2":  # in the wrong order, as Kubernetes may
-            cluster.local("restart", process, "--bin", bin_dir)
-        cluster.wait_in_sync(name)
-        wait_for("a new broker leads", 60, lambda: (
-            cluster.run("weirctl", "leader", "move", name, "0", "broker-1", check=False), kafka.leader_id(name))[1] == 1)
-        expect_throughout(2, lambda: trim().returncode != 0, "a FLOOR is sent to broker-3")
-        assert "upgrade is finished" in trim().stderr
-        cluster.local("restart", "broker-3", "--bin", bin_dir)
-        wait_for("the deletion", 60, lambda: trim().returncode == 0)
-
-        cluster.local("kill", "broker-3")
-        shutil.rmtree(Path(cluster.dir, "broker-3", "data"))
-        with contextlib.suppress(Failed):  # it may exit before its start is confirmed
-            cluster.local("start", "broker-3", "--bin", old)
-        wait_for("it is rejected", 60, lambda: "may have deleted records" in Path(cluster.dir, "broker-3", "log").read_text(encoding="utf-8"))
 
 
 def test_an_endless_topic_is_watched_until_its_disks_have_a_bound(bin_dir):

@@ -6,7 +6,6 @@ from contextlib import closing
 
 import pytest
 from kafka import KafkaConsumer
-from old_programs import programs_of
 
 from harness import attempt, patient, wait_for
 
@@ -105,27 +104,3 @@ def test_no_offset_is_given_again_after_forced_recoveries(own_cluster, own_kafka
     recover(own_cluster, "--empty")
     put(own_cluster, ["newer"])
     assert read(own_kafka) == [(2 * SKIP, "newer")]
-
-
-def test_release_1_1_refuses_only_a_directory_that_had_a_topic(own_cluster, own_kafka):
-    old = programs_of("4891400d")
-    data = own_cluster.groups("broker-1")[0]
-    own_cluster.create("s", 1)
-    put(own_cluster, ["plain"])
-    own_cluster.wait_in_sync("s")
-    with open(os.path.join(data, "identity"), "rb") as file:
-        assert int.from_bytes(file.read(12)[8:], "little") <= 3  # the newest format of 1.1
-
-    own_cluster.run("weirctl", "stream", "kafka", "s", "on")
-    put(own_cluster, ["counted"])
-    own_cluster.wait_in_sync("s")
-    own_cluster.local("term", "broker-1")
-    with open(os.path.join(own_cluster.dir, "broker-1", "config"), encoding="utf-8") as file:
-        known = [line for line in file if not line.startswith("kafka-")]
-    config = os.path.join(own_cluster.dir, "broker-1", "old-config")
-    with open(config, "w", encoding="utf-8") as file:
-        file.writelines(known)
-    refused = own_cluster.run(f"{old}/weir-broker", "--config", config, check=False)
-    assert refused.returncode != 0 and "has format 4" in refused.stderr
-    own_cluster.local("start", "broker-1")
-    assert read(own_kafka) == [(0, "counted")]

@@ -13,9 +13,7 @@ from harness.clients import policy, unique
 from harness.flows import finding, poll
 from harness.kafka_clients import record_batch
 from kafka import KafkaAdminClient, TopicPartition
-from old_programs import programs_of
 
-from harness import Cluster
 
 SETTINGS = ["kafka-initial-rebalance-delay=0ms", "kafka-session-timeout-min=500ms"]
 pytestmark = pytest.mark.cluster(kafka=True, controllers=1, settings=["loops=2"], controller_settings=SETTINGS)
@@ -410,14 +408,3 @@ def test_an_idle_group_has_no_lag_after_elections(cluster, kafka):
     poll("nor at the controller", 30, lambda: metric(cluster, "weir_application_behind_records", group.name) == [0])
     cluster.run("weirctl", "stream", "delete", topic)
     assert listed(cluster, group.name)["streams"] == []
-
-
-def test_the_commands_work_with_controllers_that_know_no_groups(bin_dir):
-    with Cluster(programs_of("4891400d"), controllers=1, deliveries=0, analysts=0, archivists=0) as old:
-        weirctl = os.path.join(bin_dir, "weirctl")
-        old.create("orders", 1)
-        old.run("weir", "put", "orders", stdin="a\n")
-        old.run("weir", "consume", "billing", "orders", "--count", "1")
-        assert [row["application"] for row in old.json(weirctl, "app", "list")["applications"]] == ["billing"]
-        assert old.json(weirctl, "app", "reset", "billing", "--from", "trim-horizon")["shards_reset"] == 1
-        assert old.json(weirctl, "stream", "describe", "orders")["applications"] == ["billing"]

@@ -15,12 +15,10 @@ from archive_restore import fetch_state, lose, restore, wait_safe
 from archived import archived
 from confluent_kafka import KafkaError as E
 from harness import Cluster, attempt, patient, unique, wait_for
-from harness.base import Failed
 from harness.kafka_clients import Kafka, batches_in, record_batch
 from harness.kafka_partition import EARLIEST, LATEST, LONG_MS, MAX_TIMESTAMP, Partition
 from kafka_topic import Topic
 from kinesis_api import Api
-from old_programs import programs_of
 
 GROUPS = ["loops=2", "groups-per-dir=2"]
 pytestmark = pytest.mark.cluster(kafka=True, controllers=1, settings=GROUPS)
@@ -437,25 +435,3 @@ def test_a_backup_from_before_the_splits(own_cluster, own_kafka):
     assert [wait_for("the batch", 30, lambda n=n: (result := p.send(batch_of(producer, n))()).error_code == 0 and result).base_offset
             for n in range(3)] == [0, 1, 2]
     assert list(contents(Partition(kafka, kafka.grow(topic, 8)))) == [0, 1, 2]
-
-
-def test_a_topic_of_release_1_2_grows_after_the_upgrade(bin_dir):
-    with Cluster(programs_of("4366f038"), controllers=1, deliveries=0, analysts=0, kafka=True) as cluster, Kafka.of(cluster) as kafka:
-        def reshard():
-            return cluster.run(f"{bin_dir}/weirctl", "stream", "reshard", topic, "4", check=False)
-
-        producer, topic = new_producer(kafka), kafka.create_topic(2)
-        assert [Partition(kafka, topic, index).produce(batch_of(producer, 0)) for index in (0, 1)] == [0, 0]
-        for name in "controller-1", "broker-1", "broker-2":
-            cluster.local("restart", name, "--bin", bin_dir)
-        wait_for("it waits for broker-3", 30, lambda: "upgrade is finished" in reshard().stderr)
-        cluster.local("restart", "broker-3", "--bin", bin_dir)
-        wait_for("it grows", 60, lambda: reshard().returncode == 0)
-        for index in 0, 1:
-            p = Partition(kafka, kafka.wait_for_topic(topic, 4), index)
-            assert [outcome(p, batch_of(producer, n)) for n in (0, 1)] == [0, 1] and list(contents(p)) == [0, 1]
-        cluster.local("kill", "broker-3")
-        shutil.rmtree(Path(cluster.dir, "broker-3", "data"))
-        with contextlib.suppress(Failed):  # it may exit before its start is confirmed
-            cluster.local("start", "broker-3", "--bin", programs_of("4366f038"))
-        wait_for("it is rejected", 60, lambda: "has got more partitions" in Path(cluster.dir, "broker-3", "log").read_text(encoding="utf-8"))

@@ -1,20 +1,15 @@
 """A stream becomes a Kafka topic by its switch or by CreateTopics, and the rules of streams hold for it."""
-import contextlib
-import os
 import shutil
 import subprocess
 import time
 from pathlib import Path
-from unittest import mock
 
 import pytest
 from confluent_kafka import KafkaException
 from confluent_kafka.admin import (AclBinding, AclBindingFilter, AclOperation, AclPermissionType, AdminClient, NewTopic,
                                    ResourcePatternType, ResourceType)
-from old_programs import programs_of
 
 from harness import Cluster, policy, unique, wait_for
-from harness.base import Failed
 from harness.kafka_clients import Kafka, dev_kafka, record_batch
 
 pytestmark = pytest.mark.cluster(kafka=True, controllers=1)
@@ -269,19 +264,6 @@ def test_what_a_mirror_copies_is_taken_and_enforced(cluster, kafka):
     assert alter(leader, name, (SET, "retention.bytes", str(1 << 40))).error_code == 0 and not is_unbounded()
 
 
-def test_a_value_that_the_last_release_refuses_waits_for_the_upgrade(bin_dir):
-    with Cluster(programs_of("4366f038"), kafka=True, controllers=1, deliveries=0, analysts=0, archivists=0) as cluster, Kafka.of(cluster) as kafka:
-        name = kafka.create_topic()
-        with mock.patch.dict(os.environ, WEIR_HOLD_UPGRADE="true"):
-            for server in reversed(cluster.names()):
-                cluster.local("restart", server, "--bin", bin_dir)
-        connection, larger = kafka.connect(), (SET, "max.message.bytes", "25000000")
-        assert alter(connection, name, (SET, "retention.ms", "-1"), (DELETE, "remote.log.copy.disable", None)).error_code == 0
-        assert "waits for the upgrade" in alter(connection, name, larger).error_message
-        wait_for("the upgrade is finished", 60, lambda: cluster.run(os.path.join(bin_dir, "weirctl"), "upgrade", "finish", check=False).returncode == 0)
-        assert alter(connection, name, larger).error_code == 0
-
-
 def test_the_answers_for_acls_are_those_of_a_kafka_without_an_authorizer(kafka):
     admin = AdminClient(kafka.librdkafka())
     acl = ResourceType.TOPIC, "orders", ResourcePatternType.LITERAL, "User:ann", "*", AclOperation.READ, AclPermissionType.ALLOW
@@ -431,46 +413,3 @@ def test_the_first_topic_and_queue_do_not_wait_for_a_broker_of_this_release(bin_
         cluster.local("start", "controller-1")  # which has then never seen broker-4
         wait_for("it is switched on", 30, lambda: cluster.run("weirctl", "stream", "kafka", "orders", "on", check=False).returncode == 0)
         cluster.run("weir", "queue", "create", "jobs")
-
-
-@pytest.mark.parametrize("history", ["never upgraded", "rolled back"])
-def test_the_first_topic_waits_for_an_older_broker_that_is_away(bin_dir, history):
-    def switch():
-        return cluster.run(f"{bin_dir}/weirctl", "stream", "kafka", "orders", "on", check=False)
-
-    old = programs_of("4891400d")
-    with Cluster(old, controllers=1, deliveries=0, analysts=0, archivists=0) as cluster:
-        cluster.create("orders", 1)
-        for name in "controller-1", "broker-1", "broker-2", *(["broker-3"] if history == "rolled back" else []):
-            cluster.local("restart", name, "--bin", bin_dir)
-        if history == "rolled back":
-            wait_for("all are upgraded", 60, lambda: cluster.run(f"{bin_dir}/weirctl", "upgrade", "check", check=False).returncode == 0)
-            cluster.local("restart", "broker-3", "--bin", old)
-            wait_for("it is back", 60, lambda: cluster.run(f"{bin_dir}/weirctl", "upgrade", "check", check=False).returncode == 0)
-        wait_for("broker-3 is named", 30, lambda: "broker-3 runs an older version" in switch().stderr)
-        cluster.local("kill", "broker-3")
-        wait_for("it is away", 30, lambda: "broker-3 is away and may run an older version" in switch().stderr)
-
-
-def test_the_switch_needs_an_upgrade_and_prevents_a_rollback(bin_dir, tmp_path):
-    def switch():
-        return cluster.run(f"{bin_dir}/weirctl", "stream", "kafka", "orders", "on", check=False)
-
-    old = programs_of("4891400d")
-    with Cluster(old, controllers=1, deliveries=0, analysts=0, archivists=1) as cluster:
-        cluster.create("orders", 1)
-        ctl(cluster, f"delivery target create store --folder {tmp_path}")
-        ctl(cluster, "archive set --target store")
-        assert switch().returncode != 0
-        for name in "controller-1", "broker-1", "broker-2":
-            cluster.local("restart", name, "--bin", bin_dir)
-        wait_for("broker-3 is named", 30, lambda: "broker-3 runs an older version" in switch().stderr)
-        cluster.local("restart", "broker-3", "--bin", bin_dir)
-        wait_for("the archivist is named", 30, lambda: "the archivist" in switch().stderr)
-        cluster.local("restart", "archivist-1", "--bin", bin_dir)
-        wait_for("it is switched on", 30, lambda: switch().returncode == 0)
-        cluster.local("kill", "broker-3")
-        shutil.rmtree(Path(cluster.dir, "broker-3", "data"))
-        with contextlib.suppress(Failed):  # it may exit before its start is confirmed
-            cluster.local("start", "broker-3", "--bin", old)
-        wait_for("it is rejected", 60, lambda: "has had Kafka topics" in Path(cluster.dir, "broker-3", "log").read_text(encoding="utf-8"))

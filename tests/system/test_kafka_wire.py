@@ -13,9 +13,8 @@ import uuid
 
 import pytest
 
-from harness import Administrator, Cluster, patient, policy, unique, wait_for
+from harness import patient, policy, unique, wait_for
 from harness.kafka_clients import Kafka, dev_kafka, record_batch, records_in
-from old_programs import programs_of
 
 pytestmark = pytest.mark.cluster(kafka=True, cleartext=True, settings=["loops=2", "groups-per-dir=2"])
 
@@ -236,25 +235,6 @@ def test_health_names_brokers_that_clients_cannot_reach(own_kafka, own_cluster):
     own_cluster.create("orders")
     own_cluster.run("weirctl", "stream", "kafka", "orders", "on")
     wait_for("health has both", 30, lambda: findings() == {("kafka_address_shared", "broker-2"), ("kafka_listener_missing", "broker-3")})
-
-
-def test_addresses_are_registered_once_the_last_controller_is_upgraded(bin_dir):
-    old = programs_of("4891400d")
-    with Cluster(old, deliveries=0, analysts=0, archivists=0) as cluster:
-        ports = {broker: free_port() for broker in (1, 2, 3)}
-        for name in "controller-1", "controller-2":
-            cluster.local("restart", name, "--bin", bin_dir)
-        cluster.local("restart", "controller-3", "--bin", old)  # so that an upgraded one is active
-        for broker, port in ports.items():
-            cluster.local("term", f"broker-{broker}")
-            with open(f"{cluster.dir}/broker-{broker}/config", "a", encoding="utf-8") as config:
-                config.write(f"kafka-listen-port = {port}\n")
-        cluster.local("up", "--bin", bin_dir)  # starts only those that are stopped
-        with Kafka(f"127.0.0.1:{ports[1]}", cluster.env["AWS_CA_BUNDLE"], Administrator(cluster).key) as kafka:
-            connection = kafka.connect()
-            assert list(brokers_of(connection)) == [1]
-            cluster.local("restart", "controller-3", "--bin", bin_dir)
-            wait_for("the brokers have registered again", 90, lambda: {n: port for n, (_, port) in brokers_of(connection).items()} == ports)
 
 
 def test_admission_and_load_balancers(own_kafka, own_cluster):

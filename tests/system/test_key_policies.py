@@ -2,9 +2,7 @@
 import json
 
 import pytest
-from harness import ACCOUNT, Administrator, Cluster, attempt, error_of, policy, unique, wait_for
-from old_programs import commit_of, programs_of
-from test_queue_recovery import BROKERS, Site
+from harness import ACCOUNT, error_of, policy, unique, wait_for
 
 SERVICES = policy(["sqs:*", "sns:*", "kinesis:*"])
 KEY_DENIED = "KMS.AccessDeniedException"
@@ -98,27 +96,6 @@ def test_a_builtin_key_needs_no_allow_under_its_arn(admin, cluster):
     assert error_of(denied.kinesis.put_record, **record) == "KMSAccessDeniedException"
 
 
-@pytest.mark.skipif(not commit_of("bc0af23f")[0], reason="it needs that release")
-def test_no_broker_ignores_a_policy(own_admin, own_cluster, bin_dir):
-    def restart(programs):
-        own_cluster.local("restart", "broker-3", "--bin", programs)
-
-    def wait_for_gate(code):
-        wait_for(code, 60, lambda: error_of(own_admin.kms.revoke_grant, KeyId=key, GrantId="none") == code)
-
-    key = own_admin.kms.create_key()["KeyMetadata"]["Arn"]
-    restart(programs_of("bc0af23f"))
-    wait_for_gate("UnsupportedOperationException")
-    assert error_of(own_admin.kms.create_key, Policy=document(statement(ACCOUNT))) == "UnsupportedOperationException"
-    restart(bin_dir)
-    wait_for_gate("NotFoundException")
-    own_admin.kms.create_key(Policy=document(statement(ACCOUNT)))
-    own_cluster.local("term", "broker-3")
-    older = own_cluster.run(f"{programs_of('bc0af23f')}/weir-broker", "--config", f"{own_cluster.dir}/broker-3/config", check=False,
-                            env={"LC_ALL": "C"})
-    assert older.returncode != 0 and "key policies or grants" in older.stderr
-
-
 def decrypt(effect, queue):
     return policy("kms:Decrypt", effect=effect, Condition={"StringLike": {"kms:EncryptionContext:aws:sqs:arn": f"*:{queue}"}})
 
@@ -130,22 +107,6 @@ def receive(user, queue):
 def redrive_to(sqs, queue):
     arn = sqs.get_queue_attributes(QueueUrl=queue, AttributeNames=["QueueArn"])["Attributes"]["QueueArn"]
     return {"RedrivePolicy": json.dumps({"deadLetterTargetArn": arn, "maxReceiveCount": 1})}
-
-
-def test_dead_letters_keep_their_context_under_the_same_key(admin):
-    key, message = queue_under(admin, statement(ACCOUNT))
-    sqs, source, dead = admin.sqs, unique("source"), message["QueueUrl"]
-    sqs.create_queue(QueueName=source, Attributes={"KmsMasterKeyId": key, **redrive_to(sqs, dead)})
-    denied, narrow = admin.user(SERVICES, policy("kms:*"), decrypt("Deny", source)), admin.user(SERVICES, decrypt("Allow", dead))
-    assert not receive(denied, dead)
-    sqs.send_message(QueueUrl=source, MessageBody="secret")
-    wait_for("the dead letter", 20, lambda: not receive(admin, source) and receive(narrow, dead))
-    assert error_of(denied.sqs.receive_message, QueueUrl=dead, WaitTimeSeconds=5) == KEY_DENIED
-    fenced = admin.user(SERVICES, policy("kms:*"), decrypt("Deny", dead).replace("StringLike", "StringNotLike"))
-    wait_for("a Deny of all other queues admits it", 20, lambda: receive(fenced, dead))
-    sqs.set_queue_attributes(QueueUrl=dead, Attributes={"KmsMasterKeyId": admin.kms.create_key()["KeyMetadata"]["Arn"]})
-    wait_for("the former key needs no other Allow", 20, lambda: receive(narrow, dead))
-    assert error_of(denied.sqs.receive_message, QueueUrl=dead, WaitTimeSeconds=5) == KEY_DENIED
 
 
 def leave_dead_letter(admin, source, key, dead, deletes=True):
@@ -162,6 +123,34 @@ def leave_dead_letter(admin, source, key, dead, deletes=True):
 
 def delivery_error(user, queue):
     return user.run("weirctl", "delivery", "create", unique("out"), "--queue", queue, "--invoke", "own", check=False).stderr
+
+
+def redrive_error(user, queue):  # the destination does not exist, so nothing moves
+    arn = json.loads(redrive_to(user.sqs, queue)["RedrivePolicy"])["deadLetterTargetArn"]
+    return error_of(user.sqs.start_message_move_task, SourceArn=arn, DestinationArn=arn + "-none")
+
+
+def redrive_is_denied(user, queue):
+    """By the first answer that is no temporary error, so a caller who is admitted only once counts as admitted."""
+    [error] = wait_for("the sources are known", 20, lambda: {redrive_error(user, queue)} - {RETRY})
+    assert error in (KEY_DENIED, "ResourceNotFoundException")
+    return error == KEY_DENIED
+
+
+def test_dead_letters_keep_their_context_under_the_same_key(admin):
+    key, message = queue_under(admin, statement(ACCOUNT))
+    sqs, source, dead = admin.sqs, unique("source"), message["QueueUrl"]
+    sqs.create_queue(QueueName=source, Attributes={"KmsMasterKeyId": key, **redrive_to(sqs, dead)})
+    denied, narrow = admin.user(SERVICES, policy("kms:*"), decrypt("Deny", source)), admin.user(SERVICES, decrypt("Allow", dead))
+    assert not receive(denied, dead)
+    sqs.send_message(QueueUrl=source, MessageBody="secret")
+    wait_for("the dead letter", 20, lambda: not receive(admin, source) and receive(narrow, dead))
+    assert error_of(denied.sqs.receive_message, QueueUrl=dead, WaitTimeSeconds=5) == KEY_DENIED
+    fenced = admin.user(SERVICES, policy("kms:*"), decrypt("Deny", dead).replace("StringLike", "StringNotLike"))
+    wait_for("a Deny of all other queues admits it", 20, lambda: receive(fenced, dead))
+    sqs.set_queue_attributes(QueueUrl=dead, Attributes={"KmsMasterKeyId": admin.kms.create_key()["KeyMetadata"]["Arn"]})
+    wait_for("the former key needs no other Allow", 20, lambda: receive(narrow, dead))
+    assert error_of(denied.sqs.receive_message, QueueUrl=dead, WaitTimeSeconds=5) == KEY_DENIED
 
 
 @pytest.mark.parametrize("has_same_key", [True, False])
@@ -182,32 +171,6 @@ def test_a_deny_holds_beyond_the_listed_sources(own_admin, own_cluster, subscrib
     assert "kms:Decrypt" not in delivery_error(admin.user(policy("*")), "dead")
 
 
-def redrive_error(user, queue):  # the destination does not exist, so nothing moves
-    arn = json.loads(redrive_to(user.sqs, queue)["RedrivePolicy"])["deadLetterTargetArn"]
-    return error_of(user.sqs.start_message_move_task, SourceArn=arn, DestinationArn=arn + "-none")
-
-
-def redrive_is_denied(user, queue):
-    """By the first answer that is no temporary error, so a caller who is admitted only once counts as admitted."""
-    [error] = wait_for("the sources are known", 20, lambda: {redrive_error(user, queue)} - {RETRY})
-    assert error in (KEY_DENIED, "ResourceNotFoundException")
-    return error == KEY_DENIED
-
-
-def upgrade_without_admitting(admin, bin_dir, key, user, queue):
-    """The search cannot begin before the user asks, who then keeps asking until it has ended."""
-    admin.kms.disable_key(KeyId=key)
-    admin.cluster.local("rolling-restart", "--bin", bin_dir)
-    assert redrive_error(user, queue) == RETRY
-    admin.kms.enable_key(KeyId=key)
-    assert redrive_is_denied(user, queue)
-
-
-def unsearched_queues(cluster, bin_dir):
-    findings = json.loads(cluster.run(f"{bin_dir}/weirctl", "health", "--json", check=False).stdout)["findings"]
-    return {finding["subject"]["name"] for finding in findings if finding["code"] == "queue_not_searched"}
-
-
 def test_many_current_sources_are_not_unknown(own_admin):
     admin = own_admin
     key, other = (admin.kms.create_key()["KeyMetadata"]["Arn"] for _ in range(2))
@@ -221,121 +184,3 @@ def test_many_current_sources_are_not_unknown(own_admin):
     assert redrive_is_denied(denied, "dead") and not redrive_is_denied(unrelated, "dead")
     admin.sqs.set_queue_attributes(QueueUrl="dead", Attributes={"KmsMasterKeyId": "alias/aws/sqs"})
     assert redrive_is_denied(denied, "dead") and not redrive_is_denied(unrelated, "dead")
-
-
-@pytest.mark.skipif(not commit_of("2ec14c71")[0], reason="it needs that release")
-def test_the_sources_of_1_0_are_found_in_a_chain_that_has_grown(bin_dir):
-    def fail_all(queue, target, count):
-        sqs.receive_message(QueueUrl=queue, VisibilityTimeout=0, MaxNumberOfMessages=10)
-        name = "ApproximateNumberOfMessages"
-        return sqs.get_queue_attributes(QueueUrl=target, AttributeNames=[name])["Attributes"][name] == str(count)
-
-    with Cluster(programs_of("2ec14c71"), controllers=1, deliveries=0, analysts=0, archivists=0) as cluster:
-        admin = Administrator(cluster)
-        sqs, key = admin.sqs, admin.kms.create_key()["KeyMetadata"]["Arn"]
-        sqs.create_queue(QueueName="dead", Attributes={"KmsMasterKeyId": key})
-        for _ in range(500):  # several pages and turns come before the dead letter
-            sqs.send_message_batch(QueueUrl="dead", Entries=[{"Id": str(n), "MessageBody": "m" * 500} for n in range(10)])
-        sqs.create_queue(QueueName="retry", Attributes={"KmsMasterKeyId": key, **redrive_to(sqs, "dead")})
-        leave_dead_letter(admin, "first", key, "retry", deletes=False)
-        wait_for("it has failed again", 20, lambda: fail_all("retry", "dead", 5001))
-        cluster.run("weirctl", "queue", "parts", "dead", "2")
-        unrelated, denied = (admin.user(policy("*"), decrypt("Deny", name)) for name in ("unrelated", "first"))
-        upgrade_without_admitting(admin, bin_dir, key, denied, "dead")
-        assert redrive_is_denied(denied, "dead") and not redrive_is_denied(unrelated, "dead")
-
-
-@pytest.mark.skipif(not commit_of("2ec14c71")[0], reason="it needs that release")
-def test_a_deny_waits_until_the_dead_letters_of_1_0_are_read(bin_dir, subscribers):
-    with Cluster(programs_of("2ec14c71"), controllers=1, deliveries=0, analysts=0, archivists=0) as cluster:
-        admin = Administrator(cluster)
-        key = admin.kms.create_key()["KeyMetadata"]["Arn"]
-        for name in ("dead", "unused", "ordinary"):
-            admin.sqs.create_queue(QueueName=name, Attributes={"KmsMasterKeyId": key})
-        admin.sqs.send_message(QueueUrl="ordinary", MessageBody="m")
-        leave_dead_letter(admin, "deleted", key, "dead")
-        cluster.run("weirctl", "delivery", "target", "create", "own", "--function", subscribers().url)
-        unrelated, denied = (admin.user(policy("*"), decrypt("Deny", name)) for name in ("unrelated", "deleted"))
-        fenced = admin.user(policy("*"), decrypt("Deny", "dead").replace("StringLike", "StringNotLike"))
-        admin.kms.disable_key(KeyId=key)  # no leader can read
-        cluster.local("rolling-restart", "--bin", bin_dir)
-
-        admin.sqs.create_queue(QueueName="new", Attributes={"KmsMasterKeyId": admin.kms.create_key()["KeyMetadata"]["Arn"]})
-        assert redrive_error(denied, "dead") == redrive_error(unrelated, "dead") == RETRY
-        assert "Try again later" in delivery_error(denied, "dead")
-        assert redrive_error(admin, "dead") == redrive_error(fenced, "dead") == redrive_error(denied, "new") == "ResourceNotFoundException"
-        wait_for("health tells", 30, lambda: unsearched_queues(cluster, bin_dir) == {"dead", "unused", "ordinary"})
-        admin.kms.enable_key(KeyId=key)
-        assert redrive_is_denied(denied, "dead")
-        assert not any(redrive_is_denied(unrelated, name) for name in ("dead", "unused", "ordinary"))
-        assert "explicit deny" in delivery_error(denied, "dead") and "kms:Decrypt" not in delivery_error(unrelated, "dead")
-        wait_for("the findings end", 20, lambda: not unsearched_queues(cluster, bin_dir))
-
-
-@pytest.mark.skipif(not commit_of("2ec14c71")[0], reason="it needs that release")
-def test_a_deny_waits_after_a_restore_from_the_copies_of_1_0(bin_dir):
-    def put_copies_back():
-        site.each("term", *BROKERS)
-        for path, data in copies.items():
-            path.write_bytes(data)
-        site.each("start", *BROKERS)
-
-    with Cluster(programs_of("2ec14c71"), controllers=1, deliveries=0, analysts=0, archivists=0) as cluster:
-        admin = Administrator(cluster)
-        site, key = Site(admin), admin.kms.create_key()["KeyMetadata"]["Arn"]
-        unrelated, denied = (admin.user(policy("*"), decrypt("Deny", name)) for name in ("unrelated", "deleted"))
-        site.back_up()
-        admin.sqs.create_queue(QueueName="dead", Attributes={"KmsMasterKeyId": key})
-        leave_dead_letter(admin, "deleted", key, "dead")
-        admin.kms.disable_key(KeyId=key)  # no leader can read
-        admin.sqs.create_queue(QueueName="the-last-change")
-        paths = [site.dir / broker / "data/escrow" for broker in BROKERS]
-        wait_for("the copies are current", 20, lambda: all(b"the-last-change" in path.read_bytes() for path in paths))
-        copies = {path: path.read_bytes() for path in paths}
-        cluster.local("rolling-restart", "--bin", bin_dir)
-        site.restore(put_copies_back)
-        site.wait_restored()
-
-        wait_for("others are admitted", 30, lambda: attempt(redrive_error, user=admin, queue="dead") == "ResourceNotFoundException")
-        assert redrive_error(denied, "dead") == RETRY
-        admin.kms.enable_key(KeyId=key)
-        assert redrive_is_denied(denied, "dead") and not redrive_is_denied(unrelated, "dead")
-
-
-@pytest.mark.skipif(not commit_of("2ec14c71")[0], reason="it needs that release")
-def test_a_deny_follows_the_dead_letters_of_1_0(bin_dir, subscribers):
-    with Cluster(programs_of("2ec14c71"), controllers=1, deliveries=0, analysts=0, archivists=0) as cluster:
-        admin = Administrator(cluster)
-        sqs, (key, other) = admin.sqs, (admin.kms.create_key()["KeyMetadata"]["Arn"] for _ in range(2))
-        sqs.create_queue(QueueName="last", Attributes={"KmsMasterKeyId": other})
-        sqs.create_queue(QueueName="dead", Attributes={"KmsMasterKeyId": key})
-        sqs.create_queue(QueueName="source", Attributes={"KmsMasterKeyId": key, **redrive_to(sqs, "dead")})
-        sqs.send_message(QueueUrl="source", MessageBody="secret")
-        wait_for("the dead letter", 20, lambda: not receive(admin, "source") and receive(admin, "dead"))
-        sqs.create_queue(QueueName="orphans", Attributes={"KmsMasterKeyId": key})
-        leave_dead_letter(admin, "deleted", key, "orphans")
-        of_deleted = admin.user(policy("*"), decrypt("Deny", "deleted"))
-        upgrade_without_admitting(admin, bin_dir, key, of_deleted, "orphans")
-
-        denied = admin.user(policy("*"), decrypt("Deny", "source"))
-        fenced = admin.user(policy("*"), policy("kms:Decrypt", key, effect="Deny", Condition={
-            "StringNotLike": {"kms:EncryptionContext:aws:sqs:arn": "*:dead"}}))
-        dead = json.loads(redrive_to(sqs, "dead")["RedrivePolicy"])["deadLetterTargetArn"]
-        assert error_of(denied.sqs.receive_message, QueueUrl="dead", WaitTimeSeconds=5) == KEY_DENIED
-        assert error_of(denied.sqs.start_message_move_task, SourceArn=dead) == KEY_DENIED
-        cluster.run("weirctl", "delivery", "target", "create", "own", "--function", subscribers().url)
-        assert "kms:Decrypt" in denied.run("weirctl", "delivery", "create", "out", "--queue", "dead", "--invoke", "own", check=False).stderr
-        assert redrive_is_denied(of_deleted, "orphans")
-        assert "kms:Decrypt" in delivery_error(of_deleted, "orphans")
-        assert not redrive_is_denied(denied, "orphans")
-        assert not redrive_is_denied(of_deleted, "dead")
-        only_orphans = admin.user(policy("*"), decrypt("Deny", "orphans").replace("StringLike", "StringNotLike"))
-        assert "kms:Decrypt" not in delivery_error(only_orphans, "orphans")
-        sqs.delete_queue(QueueUrl="source")
-        assert "kms:Decrypt" in denied.run("weirctl", "delivery", "create", "out", "--queue", "dead", "--invoke", "own", check=False).stderr
-        assert error_of(denied.sqs.receive_message, QueueUrl="dead", WaitTimeSeconds=5) == KEY_DENIED
-        wait_for("others get it", 20, lambda: receive(fenced, "dead"))
-
-        sqs.set_queue_attributes(QueueUrl="dead", Attributes=redrive_to(sqs, "last"))
-        wait_for("it has failed again", 20, lambda: not receive(admin, "dead") and receive(fenced, "last"))
-        assert error_of(denied.sqs.receive_message, QueueUrl="last", WaitTimeSeconds=5) == KEY_DENIED

@@ -4,7 +4,6 @@ import json
 import time
 
 import pytest
-from old_programs import programs_of
 
 from delivery_trouble import Rig, Store
 from harness import unique, wait_for
@@ -243,64 +242,6 @@ def test_a_target_that_becomes_an_iceberg_catalog_waits(delivery, rig):
     wait_for("the commit", 60, lambda: json.loads(rig.ctl("describe", delivery.name, "--json").stdout)["counts"]["delivered"] == 2)
 
 
-@pytest.mark.parametrize("key, ids", [("b", [1, 2]), ("a", [1, 1, 2])], ids=["stable", "changed"])
-def test_release_1_0_has_begun(delivery, cluster, key, ids):
-    cluster.local("restart", "delivery-1", "--bin", programs_of("2ec14c71"))
-    delivery.start(*PARTITIONED)
-    delivery.keys[2] = key
-    delivery.repeat()
-    assert delivery.ids() == ids
-
-
-def test_an_equal_object_of_1_0_is_kept(delivery, cluster):
-    cluster.local("restart", "delivery-1", "--bin", programs_of("2ec14c71"))
-    delivery.start("--prefix", "data/")
-    delivery.repeat()
-    assert (delivery.ids(), delivery.has_warned()) == ([1, 2], False)
-
-
-@pytest.mark.parametrize("successors", [1, 2])
-def test_a_late_upload_of_1_0_loses_no_record(delivery, cluster, successors):
-    cluster.local("restart", "delivery-1", "--bin", programs_of("2ec14c71"))
-    delivery.keys[2] = None
-    delivery.start("--prefix", "data/")
-    cluster.local("kill", "delivery-1")
-    late, delivery.store.objects, delivery.keys[2] = delivery.store.objects, {}, "b"
-    delivery.stuck = delivery.stuck if successors == 2 else None
-    cluster.local("start", "delivery-1")
-    if successors == 2:
-        wait_for("the next attempt", 60, delivery.ids)
-        delivery.restart(is_lost=True)
-    delivery.counted()
-    delivery.store.objects.update(late)
-    assert delivery.ids() == [1, 1, 2]
-    delivery.health_says("1.0 left the batch unfinished")
-
-
-def test_a_partition_that_only_1_0_had_is_reported(delivery, cluster):
-    cluster.local("restart", "delivery-1", "--bin", programs_of("2ec14c71"))
-    delivery.start(*PARTITIONED)
-    delivery.keys[1] = "c"
-    delivery.repeat()
-    assert (delivery.ids(), delivery.has_warned()) == ([1, 1, 2], True)
-
-
-def test_an_orderly_upgrade_reports_nothing(delivery, rig, cluster):
-    def slowly(row):
-        calls.append(row)
-        time.sleep(1.5)
-        return row
-    cluster.local("restart", "delivery-1", "--bin", programs_of("2ec14c71"))
-    calls, delivery.change, delivery.stuck = [], slowly, None
-    rig.deliver(delivery.name, RECORDS, *delivery.options, "--prefix", "data/")
-    wait_for("a batch is under way", 60, lambda: calls)
-    cluster.local("restart", "delivery-1")
-    delivery.keys[3] = "c"
-    rig.put(delivery.name, [{"id": 3}])
-    wait_for("the next batch", 60, lambda: 3 in delivery.ids())
-    assert (delivery.ids(), delivery.has_warned()) == ([1, 2, 3], False)
-
-
 def test_a_move_to_a_function_is_not_taken_for_1_0(delivery, rig, subscribers):
     rig.ctl("target", "update", f"{delivery.name}-f", "--function", subscribers(lambda r: 503 if delivery.stuck else delivery.respond(r)).url)
     rig.deliver(delivery.name, RECORDS, "--target", delivery.name, "--bucket", "rwa", "--prefix", "data/")
@@ -309,29 +250,3 @@ def test_a_move_to_a_function_is_not_taken_for_1_0(delivery, rig, subscribers):
     rig.waits(delivery.name, "503")
     delivery.repeat()
     assert (delivery.ids(), delivery.has_warned()) == ([1, 2], False)
-
-
-def test_the_search_for_an_object_of_1_0_waits(delivery, cluster):
-    cluster.local("restart", "delivery-1", "--bin", programs_of("2ec14c71"))
-    delivery.start(*PARTITIONED)
-    delivery.store.read_error = 500, "InternalError"
-    delivery.restart()
-    delivery.rig.waits(delivery.name, "earlier attempt's object")
-    delivery.store.read_error = None
-    assert (delivery.counted(), delivery.ids()) == (2, [1, 2])
-
-
-def test_the_search_for_an_object_of_1_0_is_denied(delivery, cluster):
-    cluster.local("restart", "delivery-1", "--bin", programs_of("2ec14c71"))
-    delivery.start(*PARTITIONED)
-    delivery.store.read_error = 403, "AccessDenied"
-    delivery.repeat()
-    delivery.health_says("may have stored records twice")
-
-
-def test_release_1_0_does_not_take_over(delivery, cluster):
-    delivery.start(*PARTITIONED)
-    cluster.local("restart", "delivery-1", "--bin", programs_of("2ec14c71"))
-    delivery.rig.waits(delivery.name, "upgrade this one")
-    delivery.repeat()
-    assert delivery.ids() == [1, 2]

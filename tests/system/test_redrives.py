@@ -4,7 +4,6 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from old_programs import programs_of
 from test_late_keys import PARTITIONED, RECORDS, Delivery
 
 from delivery_trouble import Rig
@@ -31,15 +30,6 @@ def delivery(rig, subscribers):
     made = Delivery(rig, subscribers)
     yield made
     rig.ctl("delete", made.name)
-
-
-@contextlib.contextmanager
-def release_1_0(cluster):
-    cluster.local("restart", "delivery-1", "--bin", programs_of("2ec14c71"))
-    try:
-        yield
-    finally:
-        cluster.local("restart", "delivery-1")
 
 
 def reject(delivery, *options):
@@ -111,74 +101,11 @@ def test_the_only_copy_stays(delivery, rig):
     expect_report(delivery, data_keys(delivery))
 
 
-def test_errors_of_1_0_raise_no_alarm(delivery, cluster):
-    with release_1_0(cluster):
-        reject(delivery, *PLAIN)
+def test_a_listing_that_fails(delivery):
+    reject(delivery, *PLAIN)
     delivery.keys, delivery.stuck = {1: "a", 2: "b"}, None
+    delivery.store.reply_to = lambda _, key: "prefix=data/" in key and DENIED
     assert (delivery.redrive(), delivery.ids()) == (QUIET, [1, 2])
-
-
-@pytest.mark.parametrize("options, stuck", [(PLAIN, "data"), (PARTITIONED, "data"), (PLAIN, "{}-errors")], ids=["plain", "partitioned", "errors"])
-def test_leftovers_of_1_0_are_reported(delivery, cluster, options, stuck):
-    reject(delivery, *options)
-    before, delivery.stuck = set(delivery.store.objects), "raw/" + stuck.format(delivery.name)
-    with release_1_0(cluster):
-        interrupt(delivery, {1: "c/%", 2: None})
-    leftovers = set(delivery.store.objects) - before
-    expect_report(delivery, leftovers)
-    for key in leftovers:
-        del delivery.store.objects[key]
-    assert (delivery.redrive(), delivery.ids()) == (QUIET, [1, 2])
-
-
-def test_errors_from_before_the_function(delivery, rig, cluster):
-    """The third record's object has the same time and partition as the leftover, but is none."""
-    with release_1_0(cluster):
-        delivery.stuck = None
-        rig.deliver(delivery.name, [*RECORDS, {"id": 3, "p": "c"}], "--target", delivery.name, "--bucket", "raw",
-                    "--partition", "p=.p", "--prefix", "data/!{partitionKeyFromQuery:p}/")
-        rig.wait(delivery.name, delivery.failed_ids, {1, 2})
-        rig.ctl("update", delivery.name, *delivery.options, *PARTITIONED)
-        [sound], delivery.stuck = data_keys(delivery), "raw/data/"
-        interrupt(delivery, {1: "c", 2: "c"})
-    expect_report(delivery, set(data_keys(delivery)) - {sound})
-    assert sound.removeprefix("raw/") not in cluster.log("delivery-1")
-
-
-@pytest.mark.parametrize("compression", ["none", "gzip"])
-def test_an_equal_object_of_1_0_is_kept(delivery, cluster, compression):
-    reject(delivery, *PLAIN, "--compression", compression)
-    with release_1_0(cluster):
-        interrupt(delivery, {1: "a", 2: "b"})
-    before = data_keys(delivery)
-    assert (delivery.redrive(), data_keys(delivery)) == (QUIET, before)
-
-
-def test_a_late_upload_of_1_0_is_reported(delivery, cluster):
-    with release_1_0(cluster):
-        reject(delivery, *PLAIN)
-        interrupt(delivery, {1: "a", 2: None})
-    late = {key: delivery.store.objects.pop(key) for key in data_keys(delivery)}
-    assert delivery.redrive() == QUIET
-    delivery.store.objects.update(late)
-    delivery.health_says(min(late).removeprefix("raw/"))
-
-
-def test_names_that_hide_a_key_are_reported(delivery, cluster):
-    with release_1_0(cluster):
-        reject(delivery, "--partition", "p=,id=.id", *PARTITIONED[2:])
-    delivery.keys, delivery.stuck = {1: "a", 2: "b"}, None
-    assert delivery.redrive() == WARNED
-    delivery.health_says("cannot tell")
-
-
-@pytest.mark.parametrize("is_old, error", [(True, (403, "AccessDenied")), (False, (403, "AccessDenied")), (True, (500, "InternalError"))])
-def test_a_listing_that_fails(delivery, cluster, is_old, error):
-    with release_1_0(cluster) if is_old else contextlib.nullcontext():
-        reject(delivery, *PLAIN)
-    delivery.keys, delivery.stuck = {1: "a", 2: "b"}, None
-    delivery.store.reply_to = lambda _, key: "prefix=data/" in key and error
-    assert (delivery.redrive(), delivery.ids()) == (WARNED if is_old else QUIET, [1, 2])
 
 
 def test_a_large_prefix_is_not_listed_to_its_end(delivery):
@@ -202,15 +129,6 @@ def test_a_denied_deletion_repeats_nothing(delivery, rig):
     assert delivery.redrive() == QUIET
     delivery.keys, delivery.store.reply_to = {1: "c", 2: "c"}, lambda *_: None
     assert (delivery.redrive(), delivery.ids()) == (QUIET, [1, 2])
-
-
-@pytest.mark.parametrize("update", [("--prefix", "other/"), ("--through", "")], ids=["prefix", "function"])
-def test_an_update_after_1_0_is_reported(delivery, rig, cluster, update):
-    reject(delivery, *PLAIN)
-    with release_1_0(cluster):
-        interrupt(delivery, {1: "a", 2: "b"})
-    rig.ctl("update", delivery.name, *update)
-    assert (delivery.redrive(), markers(delivery)) == (WARNED, [])
 
 
 @pytest.mark.parametrize("had_function", [False, True])
@@ -302,26 +220,6 @@ def test_a_marker_cannot_name_a_version_from_before_its_errors(delivery, rig):
     [key], objects = markers(delivery), delivery.store.objects
     objects[key] = objects[key][:8] + objects[key][8:12].replace(b"\2", b"\1")
     assert (delivery.redrive()[1], rig.lines(f"{name}-former"), delivery.ids()) == (True, [], [1, 2])
-
-
-def test_a_late_search_evaluates_no_records(delivery, rig):
-    """Its evaluator has ended. The prefix cannot be listed, and the second error object is not finished."""
-    def reply(method, key):
-        requests.append(key)
-        return DENIED if "prefix=data/" in key or (method == "PUT" and key == f"{second}.redriven") else None
-
-    name, requests, delivery.stuck = delivery.name, [], None
-    rig.deliver(name, RECORDS[:1], "--target", name, "--bucket", "raw",
-                "--partition", "p=.id | ascii_downcase", "--prefix", "data/!{partitionKeyFromQuery:p}/")
-    rig.wait(name, delivery.failed_ids, {1})
-    rig.put(name, RECORDS[1:])
-    rig.wait(name, delivery.failed_ids, {1, 2})
-    second, delivery.store.reply_to = max(delivery.store.objects), reply
-    rig.ctl("update", name, *delivery.options, *PARTITIONED)
-    fail(delivery, "AccessDenied")
-    requests.clear()
-    wait_for("the late search", 60, lambda: sum("prefix=data/" in key for key in requests) >= 2)
-    expect_throughout(2, lambda: second not in requests, "the error object is read again")
 
 
 def test_committed_rows_do_not_become_errors_in_an_outage(delivery, rig):
@@ -439,53 +337,19 @@ def test_markers_of_836e2ef4_are_read(delivery, rig, has_function):
     assert (delivery.redrive(), delivery.ids(), markers(delivery)) == (QUIET, [1, 2], [])
 
 
-@pytest.mark.parametrize("earlier", ["none", "old", "denied"])
+@pytest.mark.parametrize("earlier", ["none", "denied"])
 @pytest.mark.parametrize("may_read", [False, True])
-def test_a_large_prefix_hides_no_redrive_without_a_marker(delivery, rig, cluster, earlier, may_read):
+def test_a_large_prefix_hides_no_redrive_without_a_marker(delivery, rig, earlier, may_read):
     reject_for(delivery, has_function=False)
     rig.ctl("update", delivery.name, "--partition", "p=.id", "--prefix", "data/!{partitionKeyFromQuery:p}/")
     delivery.store.reply_to = lambda _, key: key.endswith(".results") and DENIED
     if earlier != "none":
-        with release_1_0(cluster) if earlier == "old" else contextlib.nullcontext():
-            interrupt(delivery, {})
+        interrupt(delivery, {})
     delivery.store.objects.update({f"raw/data/0/{n}": b"" for n in range(10001)})
     delivery.store.reply_to = lambda method, key: not may_read and method == "GET" and key.startswith("raw/data/") and DENIED
     delivery.stuck = None
     rig.ctl("update", delivery.name, "--partition", "", *MOVED)
     assert delivery.redrive() == (QUIET if earlier == "none" else WARNED)
-
-
-def test_a_partition_that_1_0_could_not_convert(delivery, cluster):
-    with release_1_0(cluster):
-        reject(delivery, *PARTITIONED, "--columns", "id int")
-        delivery.stuck, delivery.change = "raw/", lambda row: {"id": "text"}
-        interrupt(delivery, {1: "c", 2: "c"})
-    delivery.keys["text"], delivery.change = "c", lambda row: row
-    assert delivery.redrive()[1]
-    delivery.health_says("format-conversion-failed")
-
-
-def test_a_directory(delivery, rig, cluster):
-    name, delivery.keys = delivery.name, {1: None, 2: None}
-    rig.deliver(name, RECORDS, "--target", "lake", "--through", f"{name}-f", *PARTITIONED)
-    delivery.counted("rejected")
-    (rig.lake / "data").mkdir(exist_ok=True)
-    (rig.lake / "data" / "blocked").touch()
-    delivery.keys = {1: "c", 2: "blocked"}
-    with release_1_0(cluster):
-        wait_for("a file", 60, lambda: rig.ctl("redrive", name, check=False).returncode and rig.lines("data"))
-    delivery.keys = {1: "a", 2: "b"}
-    assert (delivery.redrive(), len(rig.lines("data"))) == (WARNED, 3)
-
-
-def test_a_table_gets_no_row_of_1_0_again(delivery, rig, cluster):
-    """The number of that release's mark depends on whether the first record has failed."""
-    with reject_rows(delivery, rig) as database:
-        before, delivery.stuck = dict(delivery.store.objects), "raw/"
-        with release_1_0(cluster):
-            interrupt(delivery, {1: None, 2: "b"})
-        delivery.store.objects = before
-        assert (delivery.redrive(), database.rows("TABLE t")) == (WARNED, [{"id": 2}])
 
 
 def test_two_redrives_at_once(delivery, rig, cluster):

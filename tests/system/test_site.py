@@ -8,7 +8,6 @@ import os
 import pathlib
 import re
 import shlex
-import shutil
 import signal
 import time
 import urllib.error
@@ -17,7 +16,7 @@ from unittest import mock
 
 import confluent_kafka
 import pytest
-from archive_restore import Delivery, data_of, digests, fetch_state, lose, restore, restore_beside, wait_safe
+from archive_restore import Delivery, digests, fetch_state, lose, restore, restore_beside, wait_safe
 from archived import PREFIX, Archive, archived
 from botocore.exceptions import BotoCoreError, ClientError
 from harness.base import FAKETIME
@@ -27,7 +26,6 @@ from harness.kafka_clients import Kafka
 from harness.store import Store
 from harness.subscriber import Subscriber
 from markdown import section
-from old_programs import commit_of, programs_of
 
 COPY = """CREATE INPUT i ("n" INTEGER) FROM STREAM 'source' FORMAT JSON; CREATE STREAM o ("n" INTEGER);
     CREATE PUMP p AS INSERT INTO o SELECT STREAM "n" FROM i; CREATE OUTPUT FROM o TO STREAM 'sink' FORMAT JSON;"""
@@ -335,33 +333,6 @@ def test_a_site_without_the_store_goes_on_until_it_sees_the_claim(archive, other
     assert new.cluster.run("weir", "get", "orders").stdout.split() == ["saved", "third"]
 
 
-@pytest.mark.skipif(not commit_of("4366f038")[0], reason="it needs that release")
-def test_a_site_of_1_2_ends_no_final_adoption_and_stops_once_upgraded(bin_dir):
-    with archived(programs_of("4366f038"), keep="24h") as old, Cluster(bin_dir, controllers=1, deliveries=0, analysts=0) as other:
-        old.create("orders")
-        old.cluster.create("invoices", 1)
-        put(old, "orders", "saved\n")
-        wait_safe(old)
-        cut_power(old)
-        fetch_state(old)
-        new = restore_beside(old, other)
-        ctl(new, "archive adopt --yes")
-        wait_role(new, "primary")
-        assert "invoices" in new.findings()["restored_empty"]["what"]
-        assert "restored" in ctl(new, "audit --changes --from 1h", check=False).stderr
-
-        start(old)
-        put(old, "orders", "alone\n")
-        new.wait("the old site's states are seen", lambda: put(old, "invoices", "x\n") and new.status()["living_line"])
-        assert not new.status()["needs_adoption"]
-        for name in processes(old):
-            old.cluster.local("restart", name, "--bin", os.path.abspath(bin_dir))
-        lost = old.wait("it is replaced", lambda: old.cluster.run(f"{os.path.abspath(bin_dir)}/weirctl", "site", "lost").stdout,
-                        through=["has not been replaced", "could not be counted"])
-        # The brokers keep this stream for 5 s, and a count of records that are only in the archive is an upper bound.
-        assert re.search(r"stream +orders +(1|up to \d) ", lost)
-
-
 def test_a_site_that_returns_after_its_retention_can_still_be_read(archive, other):
     archive.create("orders")
     archive.cluster.create("invoices", 1)
@@ -377,40 +348,6 @@ def test_a_site_that_returns_after_its_retention_can_still_be_read(archive, othe
     wait_role(archive, "replaced")
     (row,) = archive.wait("it is counted", lambda: archive.cluster.json("weirctl", "site", "lost")["lost"], through=["could not be counted"])
     assert archive.cluster.run(*shlex.split(row["command"])).stdout == "only here\n"
-
-
-@pytest.mark.skipif(not commit_of("4366f038")[0], reason="it needs that release")
-def test_controllers_from_a_backup_of_1_2_are_not_replaced_by_their_own_claim(bin_dir):
-    with archived(programs_of("4366f038"), keep="24h") as archive:
-        cluster = archive.cluster
-        archive.create("orders")
-        wait_safe(archive)
-        lose(cluster)()
-        fetch_state(archive)
-        restore(archive)
-        ctl(archive, "archive adopt --yes")
-        ctl(archive, f"controller backup --out {cluster.dir}/backup")
-        with open(f"{cluster.dir}/cluster", "a", encoding="utf-8") as settings:
-            settings.write(f"bin={shlex.quote(os.path.abspath(bin_dir))}\n")
-        for name in processes(archive):
-            cluster.local("restart", name, "--bin", os.path.abspath(bin_dir))
-        archive.wait("the claim is stored", lambda: len(claims(archive)) == 2)
-        line = archive.status()["line"]
-        cluster.local("kill", "controller-1")
-        shutil.rmtree(data_of(cluster, "controller-1"))
-        with open(f"{cluster.dir}/controller-1/config", "a", encoding="utf-8") as file:
-            file.write(f"restore-file = {cluster.dir}/backup\n")
-        cluster.local("start", "controller-1")
-        archive.wait("it has looked at the claims, and uploads", lambda: (status := archive.status())["line"] != line and status["state_bytes"], 40)
-        put(archive, "orders", "goes on\n")
-
-
-@pytest.mark.skipif(not commit_of("4366f038")[0], reason="it needs that release")
-def test_an_archivist_of_1_2_is_rejected_since_it_writes_no_cuts(archive):
-    ctl(archive, "archive set --all")
-    archive.cluster.local("restart", "archivist-1", "--bin", programs_of("4366f038"))
-    archive.wait("it is told why", lambda: "upgrade it" in pathlib.Path(archive.cluster.dir, "archivist-1", "log").read_text(), 20)
-    archive.wait("it has no shards", lambda: not archive.status()["workers"])
 
 
 def test_a_drill_and_a_forged_claim_stop_nothing(archive, other):

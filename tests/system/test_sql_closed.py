@@ -1,7 +1,6 @@
 """Closed results stay closed through an update, and a sorted file stays sorted through a reshard."""
 import itertools
 import json
-import os
 import random
 import re
 import subprocess
@@ -9,9 +8,8 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from old_programs import programs_of
 
-from harness import Cluster, wait_for
+from harness import wait_for
 from harness.sql import describe, lines, lose_snapshots, rows_of, stamp, sums_of
 
 pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
@@ -366,70 +364,6 @@ def test_a_monotonic_window_is_updated_after_a_crash(own_cluster, is_by_shard):
     wait_for("the new version", 60, lambda: c.json("weirctl", "sql", "describe", "a")["state"] == "RUNNING")
     feed(10, 20)
     assert rows_of(c, "o") == [(k, 2 if k < 9 else 1) for k in range(19)]
-
-
-def test_update_promises_no_drain_on_workers_of_1_0(bin_dir):
-    sql = f"{EVENTS} CREATE STREAM o WITH ('stream' = 'o') AS {minutes(1)};"
-    with Cluster(programs_of("2ec14c71"), controllers=1, analysts=1) as c:
-        for name in "eo":
-            c.create(name, 1)
-        c.run("weirctl", "sql", "create", "a", "-", stdin=sql)
-        wait_for("the worker's report", 60, lambda: describe(c)["state"] == "RUNNING")
-        warnings = subprocess.run([f"{bin_dir}/weirctl", "sql", "update", "a", "-", "--dry-run"], input=sql.replace("TUMBLE", "SESSION"),
-                                  env=c.env, capture_output=True, text=True, check=True).stderr
-        assert "both versions" in warnings and "drains" not in warnings
-        subprocess.run([f"{bin_dir}/weirctl", "sql", "update", "a", "-"], input=sql.replace("TUMBLE", "SESSION"),
-                       env=c.env, capture_output=True, text=True, check=True)
-        assert describe(c)["version"] == 2
-
-
-def upgrade(c, bin_dir):
-    c.local("term", "analyst-1")
-    c.local("down")
-    c.bin = os.path.abspath(bin_dir)
-    c.local("up", "--bin", c.bin)
-    c.load_env()
-    wait_for("the snapshot of 1.0", 60, lambda: "restoring a snapshot" in c.log("analyst-1"))
-
-
-@pytest.mark.parametrize("columns", ["k, v", "v, k", "CAST(v AS BIGINT) AS v, k", "CAST(k AS DOUBLE) AS d, v"])
-def test_a_sort_of_1_0_keeps_its_rows(bin_dir, columns):
-    """That release has read the first term from the selected columns."""
-    sql = f"CREATE TABLE e (k INT, v INT); CREATE STREAM o WITH ('stream' = 'o') AS SELECT {columns} FROM e ORDER BY MONOTONIC(e.k), e.v;"
-    with Cluster(programs_of("2ec14c71"), controllers=1, analysts=1) as c:
-        def feed(*values):
-            c.run("weir", "put", "e", stdin=lines({"k": v // 10, "v": v} for v in values))
-
-        for name in "eo":
-            c.create(name, 1)
-        c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=sql)
-        feed(11, 12, 21, 22)
-        wait_for("the first rows", 60, lambda: rows_of(c, "o"))
-        upgrade(c, bin_dir)
-        feed(23, 31)
-        wait_for("the held rows", 60, lambda: 23 in map(max, rows_of(c, "o")))
-        assert list(map(max, rows_of(c, "o"))) == [11, 12, 21, 22, 23]
-        assert "snapshot is lost" not in c.log("analyst-1")
-
-
-def test_an_open_session_of_1_0_loses_no_rows(bin_dir):
-    """The new filter splits it."""
-    sql = f"{TABLES}CREATE STREAM o WITH ('stream' = 'o') AS {SESSION}"
-    with Cluster(programs_of("2ec14c71"), controllers=1, analysts=1) as c:
-        def feed(*events):
-            c.run("weir", "put", "e", stdin=lines({"k": k, "v": 1, "w": int(at != 120), "ts": stamp(at)} for k, at in events))
-
-        for name in "efto":
-            c.create(name, 1)
-        c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=sql)
-        feed((1, 0), (1, 100), (1, 101), (2, 115), (1, 120), (1, 140), (1, 141), (1, 142), (3, 155))
-        wait_for("the closed sessions", 60, lambda: len(rows_of(c, "o")) == 2)
-        upgrade(c, bin_dir)
-        c.run("weirctl", "sql", "update", "a", "-", stdin=sql.replace("v > 0", "w > 0"))
-        wait_for("the migration", 60, lambda: "the update keeps" in c.log("analyst-1"))
-        feed((4, 900))
-        wait_for("the open sessions", 60, lambda: (3, 1) in rows_of(c, "o"))
-        assert rows_of(c, "o") == [(1, 1), (2, 1), (1, 2), (1, 3), (3, 1)]
 
 
 @pytest.mark.parametrize(("before", "after"), [(2, 1), (3, 5), (7, 4)])

@@ -3,14 +3,12 @@
 Each kind of query gets a new WHERE, a further column and, if it has one, a longer window. Every row has a time t.
 """
 import json
-import pathlib
 import re
 import time
 
 import pytest
-from old_programs import programs_of
 
-from harness import Cluster, wait_for
+from harness import wait_for
 from harness.sql import Application, checkpointed, expire_input, lines, output, restart_later, rows_of, stamp
 
 pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
@@ -315,39 +313,3 @@ def test_a_rebuild_behind_a_retained_table_finds_replaced_rows(own_cluster, monk
     expect_silent_update(own_cluster, by_tier(table, in_window=", SUM(v) AS total"))
     app.put(order(3000, k=0))
     assert sorted(rows_of(own_cluster, "s")) == [("basic", 2, 2), ("gold", 1, 1)]
-
-
-def test_totals_of_1_1_survive_several_edits_and_a_crash(bin_dir, monkeypatch):
-    keys = range(3000)
-
-    def sql(added="", where=""):
-        return ("CREATE TABLE f (k INT, v INT); CREATE TABLE names (k INT PRIMARY KEY, name STRING);" +
-                output("s", f"SELECT k, {added} COUNT(*) AS n, COUNT(DISTINCT v) AS kinds FROM f {where} GROUP BY k") +
-                output("p", f"""SELECT name, {added} COUNT(*) AS n
-                                FROM f JOIN names FOR SYSTEM_TIME AS OF PROCTIME() ON f.k = names.k {where} GROUP BY name"""))
-
-    def batch(*values):
-        return [{"k": k, "v": v} for v in values for k in keys]
-
-    def last(name):
-        return {key: tuple(values) for key, *values in rows_of(c, name)}
-
-    with Cluster(programs_of("4891400d"), controllers=1, deliveries=0, analysts=1, archivists=0) as c:
-        c.create("names", 1)
-        app = Application(c, sql(), {"k": -1})
-        c.run("weir", "put", "names", stdin=lines([{"k": 7, "name": "seven"}]))
-        app.records += 1
-        app.put(*batch(1, 2))
-        expire_input(c, monkeypatch)
-        app.put(*batch(3))
-        c.bin = str(pathlib.Path(bin_dir).resolve())
-        c.load_env()
-        wider = sql("SUM(v) AS total,")
-        assert "--accept-loss" in c.run("weirctl", "sql", "update", "a", "-", stdin=wider, check=False).stderr  # by the old worker
-        restart_later(c, monkeypatch, "+95m")
-        wait_for("the new worker", 60, lambda: "lost" not in c.run("weirctl", "sql", "update", "a", "-", "--dry-run", stdin=wider).stdout)
-        app.update(wider, *batch(4))
-        app.update_after_crash(sql("SUM(v) AS total,", "WHERE v <> 5"), *batch(5, 1))
-        assert last("s") == dict.fromkeys(keys, (3 + 4 + 1, 5, 4)) | {-1: (None, 1, 0)}
-        assert last("p") == {"seven": (3 + 4 + 1, 5)}
-        assert "--accept-loss" in c.run("weirctl", "sql", "update", "a", "-", stdin=sql("", "WHERE v <> 5"), check=False).stderr

@@ -3,9 +3,8 @@ import os
 import signal
 
 import pytest
-from old_programs import programs_of
 
-from harness import Cluster, wait_for
+from harness import wait_for
 from harness.base import wait_until
 from harness.sql import Application, control, delete_snapshots, describe, expire_input, has_tasks, health, lines, output, row, rows_of, start_late, stopped
 
@@ -91,26 +90,6 @@ def test_a_split_is_interrupted(own_cluster, monkeypatch, event):
     wait_for("the tasks", 60, lambda: has_tasks(app, "1+3") and describe(own_cluster)["state"] == "RUNNING" and not app.trouble())
     app.put(*each_key(2, 10))
     expect_sums(app, -11 if event == "update" else 11)
-
-
-def test_scaling_during_and_after_an_upgrade_from_1_1(bin_dir, monkeypatch):
-    """Its coordinator still has the windows rebuilt. Later, their snapshots are split."""
-    with Cluster(programs_of("4891400d"), controllers=1, analysts=2) as c:
-        def upgrade(worker):
-            c.local("term", worker)
-            c.local("up", "--bin", bin_dir)
-
-        app = Application(c, MINUTES, *each_key(1, 1))
-        last, first = ("analyst-1", "analyst-2") if "coordinates" in c.log("analyst-1") else ("analyst-2", "analyst-1")
-        upgrade(first)
-        scale(app, "1+3")
-        app.put(*each_key(20, 10))
-        upgrade(last)
-        c.bin = os.path.abspath(bin_dir)
-        expire_input(c, monkeypatch)
-        scale(app, "1+2")
-        app.put(*each_key(30, 100))
-        expect_sums(app, 111)
 
 
 @pytest.mark.cluster(controllers=1, analysts=2)

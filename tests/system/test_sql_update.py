@@ -5,13 +5,12 @@ import os
 import pathlib
 import signal
 import time
-from unittest import mock
 
 import botocore.auth
 import pytest
 from old_programs import programs_of
 
-from harness import Cluster, wait_for
+from harness import wait_for
 from harness.base import FAKETIME, wait_until
 from harness.sql import lines, rows_of
 
@@ -169,37 +168,6 @@ def test_a_migration_is_killed_ever_later(own_cluster, tmp_path, tasks):
     apps.put(0, 30, "z")
     apps.expect("window", 1, copies + 20)
     apps.expect("more", -10 * copies - 20)
-
-
-def test_applications_of_bc0af23f_get_the_new_rules_with_their_state(bin_dir, tmp_path, monkeypatch):
-    old, new = programs_of("bc0af23f"), str(pathlib.Path(bin_dir).resolve())
-    queries = {"total": TOTAL, "window": WINDOW}
-    with Cluster(old, controllers=1, deliveries=0, analysts=1, archivists=0) as cluster:
-        apps = Apps(cluster, tmp_path)
-        for name, query in queries.items():
-            apps.create(name, query)
-        apps.put(100, 0)
-        apps.put(20, 1)
-        for name in queries:
-            apps.wait_until_read(name, 2 * len(KEYS))
-        cluster.bin = new
-        cluster.load_env()
-        assert apps.sql("update", "total", apps.file("total", TOTAL), "--dry-run")["old_rules"]
-        assert "was not upgraded" in cluster.run("weirctl", "sql", "upgrade", "total", check=False).stderr
-        apps.let_the_input_expire(monkeypatch)
-        for name, query in queries.items():
-            assert not apps.sql("update", name, apps.file(name, query))["old_rules"]
-
-        cluster.local("term", "analyst-1")
-        cluster.run(f"{old}/weirctl", "sql", "scale", "total", "1")
-        cluster.local("up", "--bin", old)
-        wait_for("the old worker refuses", 60, lambda: "NEWER" in apps.sql("describe", "total")["trouble"])
-        cluster.local("term", "analyst-1")
-        cluster.local("up", "--bin", new)
-        apps.put(3, 2)
-        apps.put(0, 30, "z")
-        apps.expect("total", 100, 120, 123)
-        apps.expect("window", 123)
 
 
 def test_a_table_in_several_tasks_outlives_its_input(own_cluster, tmp_path, monkeypatch):
@@ -471,23 +439,6 @@ def test_the_json_key_of_a_tombstone_is_read_after_an_upgrade(own_cluster):
     assert not has_old_rules("old")
 
 
-def test_the_keys_of_tombstones_wait_for_a_held_upgrade(bin_dir):
-    with Cluster(programs_of("4366f038"), controllers=1, deliveries=0, analysts=1, archivists=0) as cluster:
-        def weirctl(*words, **options):
-            return cluster.run(os.path.join(bin_dir, "weirctl"), *words, **options)
-
-        for name in "t", "o":
-            cluster.create(name, 1)
-        with mock.patch.dict(os.environ, WEIR_HOLD_UPGRADE="true"):
-            for process in cluster.names() + cluster.workers("analyst"):
-                cluster.local("restart", process, "--bin", bin_dir)
-        weirctl("sql", "create", "a", "-", "--from", "trim-horizon", stdin="""CREATE TABLE t (id INT PRIMARY KEY NOT ENFORCED);
-            CREATE TABLE o WITH ('stream' = 'o') AS SELECT id FROM t;""")
-        assert "as in release 1.2" in weirctl("sql", "upgrade", "a").stderr
-        weirctl("upgrade", "finish")
-        wait_for("it gets the new reading", 30, lambda: "as in release 1.2" not in weirctl("sql", "upgrade", "a").stderr)
-
-
 class Readers:
     """An application whose queries read the table e. Each writes a stream of its own name."""
     JOIN = "FROM asks a JOIN e FOR SYSTEM_TIME AS OF PROCTIME() ON a.k = e.k"
@@ -549,28 +500,3 @@ def test_later_queries_see_a_table_whose_records_have_expired(own_cluster, tmp_p
     app.store("update", "--accept-loss")
     app.wait_for_last("total", {"s": 132})
     app.ask(one=[1, 21, 21], latest=[20, 20], timed=[20, 20], sums=[40, 60], viewed=[40, 40])
-
-
-def test_the_tables_of_1_0_are_merged(bin_dir, tmp_path, monkeypatch):
-    old = programs_of("2ec14c71")
-    with Cluster(old, controllers=1, deliveries=0, analysts=1, archivists=0) as cluster:
-        app = Readers(cluster, tmp_path)
-        app.fill()
-        app.store("create", "--from", "trim-horizon", timed=f"SELECT a.k, v AS s {app.BY_TIME}", total="SELECT SUM(w) AS s FROM e",
-                  sums=f"SELECT a.k, SUM(v) AS s {app.JOIN} GROUP BY a.k")
-        app.ask(timed=[1], sums=[1])
-        cluster.bin = str(pathlib.Path(bin_dir).resolve())
-        cluster.load_env()
-        assert "workers are of an earlier release" in app.store("update", "--dry-run").stderr
-        app.apps.let_the_input_expire(monkeypatch)
-        app.ask(timed=[1, 1], sums=[1, 2])
-
-        wait_for("a new worker reports", 60, lambda: "earlier release" not in app.store("update", "--dry-run").stderr)
-        fates = json.loads(app.store("update", "--json", added=f"SELECT a.k, v + w AS s {app.JOIN}").stdout)
-        assert (fates["rebuilt"], fates["lost"], [state["operator"] for state in fates["kept"]].count("table")) == ([], [], 2)
-        app.ask(timed=[1, 1, 1], sums=[1, 2, 3], added=[21])
-
-        app.store("update", "--accept-loss", program=f"{old}/weirctl")  # it expects a loss, but each query gets its copy back
-        app.ask(timed=[1, 1, 1, 1], sums=[1, 2, 3, 4], added=[21, 21])
-        app.put("e", "a", w=21)
-        app.wait_for_last("total", {"s": 121})

@@ -4,9 +4,8 @@ import os
 import random
 
 import pytest
-from old_programs import programs_of
 
-from harness import Administrator, Cluster, attempt
+from harness import attempt
 from harness.base import wait_for
 from harness.clients import error_of, policy, unique
 from harness.queue_load import metric
@@ -205,27 +204,3 @@ def test_a_retry_is_stored_once_however_it_is_compressed(admin):
     assert stream.kinesis._endpoint.http_session.send(first).status_code == 200
     assert compressed_bytes(admin.cluster) - before > sum(map(len, records))
     assert stream.get() == records + filler
-
-
-def test_brokers_and_readers_of_1_1_get_the_same_records(bin_dir):
-    old = programs_of("4891400d")
-    with Cluster(old, controllers=1, deliveries=0, analysts=0, archivists=0, settings=SETTINGS) as cluster:
-        admin, records = Administrator(cluster), []
-        stream = Stream(admin)
-        clients = [admin.client("kinesis", broker=broker) for broker in range(3)]
-        cluster.local("restart", "controller-1", "--bin", os.path.abspath(bin_dir))
-        cluster.run("weirctl", "balance", "off", "leaders")
-        for upgraded in 1, 2:
-            cluster.local("restart", f"broker-{upgraded}", "--bin", os.path.abspath(bin_dir))
-            for leader in "broker-3", f"broker-{upgraded}":
-                cluster.wait_in_sync(stream.name)
-                wait_for(f"{leader} leads", 30, lambda leader=leader: cluster.shards(stream.name)[0]["leader"] == leader or
-                         cluster.run("weirctl", "leader", "move", stream.name, "0", leader, check=False) is None)
-                for broker, stream.kinesis in enumerate(clients):
-                    more = clicks(300, seed=len(records))
-                    assert (stream.put(more) < 0.6) == (broker < upgraded)
-                    records += more
-                for stream.kinesis in clients:
-                    assert stream.get() == records and stream.subscribe(len(records)) == records
-                assert cluster.run(f"{old}/weir", "get", stream.name).stdout.encode().splitlines() == records
-        assert metric(cluster, "weir_referred_reads_total")[0] > 0

@@ -5,9 +5,8 @@ import time
 
 import pytest
 from botocore.exceptions import ClientError
-from harness import Cluster, attempt, policy, tenants, unique, wait_for, wait_until
+from harness import attempt, policy, tenants, unique, wait_for, wait_until
 from harness.base import expect_throughout
-from old_programs import programs_of
 
 pytestmark = pytest.mark.cluster(controllers=1, deliveries=1, analysts=1, settings=["limit-operations=off"])
 KIB, MIB, HOUR_MS = 1 << 10, 1 << 20, 3600_000
@@ -300,26 +299,3 @@ def test_no_team_uses_up_a_limit_of_the_cluster(own_cluster, own_admin):
         return rejection(sns.subscribe, TopicArn=tenants.arn("sns", topic), Protocol="sqs", Endpoint=tenants.arn("sqs", f"inbox{number}"))
     assert f"Team {first} may have" in next(filter(None, (subscribe(f"{first}-0", n) for n in range(1000))))
     assert not subscribe(f"{second}-one", 0)
-
-
-def test_an_upgrade_makes_no_team_full(bin_dir):
-    with Cluster(programs_of("4366f038"), controllers=1, deliveries=0, analysts=1, archivists=0) as cluster:
-        team = new_team(cluster, "--stored-bytes", "1MiB", "--shards", "2")
-        put_visits(cluster, source := start_grouping(cluster, team, "2+2"), 0, 1)
-        wait_for("it has its tasks", 60, lambda: task_count(cluster, team) == 4)
-        put_visits(cluster, source, 1, 1000)
-        for name in *cluster.names(), "analyst-1":
-            cluster.local("restart", name, "--bin", bin_dir)
-        cluster.env["PATH"] = f"{bin_dir}:{cluster.env['PATH']}"
-
-        def findings():
-            health = json.loads(cluster.run("weirctl", "health", "--json", check=False).stdout)
-            return sorted(finding["code"] for finding in health["findings"] if finding["subject"]["name"] == team)
-
-        def put():
-            return cluster.run("weir", "put", f"{team}-counts", "--give-up", "2s", stdin="{}\n", check=False).stderr
-        wait_for("health says so", 120, lambda: findings() == ["team_quota_uncounted"] * 2)
-        cluster.run("weirctl", "team", "set", team, "--stored-bytes", "1MiB", "--shards", "2")
-        expect_throughout(4, lambda: "quota" not in put(), "the team is full")
-        cluster.run("weirctl", "team", "set", team, "--shards", "10")
-        wait_for("now all counts", 30, lambda: findings() == ["team_storage_full"])

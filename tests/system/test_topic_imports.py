@@ -6,8 +6,7 @@ import time
 from pathlib import Path
 
 import pytest
-from harness import ACCOUNT, Administrator, Cluster, Subscriber, policy, unique, wait_for, wait_until
-from old_programs import commit_of, programs_of
+from harness import ACCOUNT, Cluster, Subscriber, policy, unique, wait_for, wait_until
 
 pytestmark = pytest.mark.cluster(controllers=1, deliveries=1, cleartext=True, controller_settings=["topics-bytes=2MiB"])
 
@@ -217,24 +216,3 @@ def test_an_election_leaves_the_brokers_their_subscriptions_unless_a_stream_has_
     elect()
     cluster.local("cont", "broker-1")
     assert copy_with(new_topic(cluster)) != first and b"vanishing" not in path.read_bytes()
-
-
-@pytest.mark.skipif(not commit_of("4891400d")[0], reason="it needs that release")
-def test_the_subscriptions_of_1_1_go_on_and_an_import_waits_for_all_controllers(bin_dir, subscriber, tmp_path):
-    def carry(text: str) -> None:
-        sns.publish(TopicArn=topic, Message=text)
-        wait_for(f"{text} arrives", 60, lambda: any(request.json()["Message"] == text for request in subscriber.requests))
-        assert (subscriber.requests[-1].headers["x-amz-sns-subscription-arn"], subscriber.requests[-1].headers["Authorization"]) == (arn, "Basic YTpi")
-
-    subscriber.url = subscriber.url.replace("//", "//a:b@")
-    weirctl, path = f"{bin_dir}/weirctl", write(tmp_path / "in", http(subscriber.url), http("https://127.0.0.1:1/"))
-    with Cluster(programs_of("4891400d"), deliveries=1, analysts=0, archivists=0) as cluster:
-        sns = Administrator(cluster).sns
-        arn = subscriber.subscribe(sns, topic := sns.create_topic(Name="news")["TopicArn"])
-        for name in "delivery-1", "controller-1", "controller-2":
-            cluster.local("restart", name, "--bin", bin_dir)
-            carry(f"after {name}")
-            assert re.search("do not know this request|controller-[23]", cluster.run(weirctl, "topic", "import", "news", path, check=False).stderr)
-        cluster.local("restart", "controller-3", "--bin", bin_dir)
-        wait_for("it is imported", 30, lambda: "1 added, 1 existed" in cluster.run(weirctl, "topic", "import", "news", path, check=False).stdout)
-        carry("after all")

@@ -10,12 +10,11 @@ import sqlite3
 import time
 
 import pytest
-from harness import ACCOUNT, Cluster, attempt, policy, wait_for, wait_until
+from harness import ACCOUNT, attempt, policy, wait_for, wait_until
 from harness.flows import crash
 from harness.load import Load
 from harness.sql import start_later
 from harness.store import Store
-from old_programs import programs_of
 
 HOUR_MS, KIB, GB = 3600_000, 1 << 10, 1 << 30
 SQL = """CREATE INPUT s ("n" INTEGER) FROM STREAM 'ads-clicks' FORMAT JSON;
@@ -265,21 +264,3 @@ def test_a_year_comes_in_pages(own_cluster):
     assert {row["name"]: row["shard_hours"] for row in year()} == {f"s{n}": 365 * 24 for n in names}
     assert [(row["team"], row["put_bytes"]) for row in year("--by", "team", "--every", "day")] == [(f"t{n}", 40 * 10**11) for n in range(3)] * 365
     assert cluster.json("weirctl", "usage", "--from", "500d")["total"]["shard_hours"] == len(names) * 400 * 24
-
-
-def test_workers_may_be_upgraded_before_the_controllers(bin_dir, tmp_path):
-    with Cluster(programs_of("4891400d"), controllers=1, deliveries=1, analysts=0, archivists=0) as cluster:
-        def put_and_deliver(total):
-            cluster.run("weir", "put", "orders", "--key", "k", stdin=("x" * 99 + "\n") * 10)
-            wait_for("it is counted", 60, lambda: (cluster.json("weirctl", "delivery", "describe", "copy")["counts"] or {}).get("delivered") == total)
-        cluster.create("orders", 1)
-        cluster.run("weirctl", "delivery", "target", "create", "lake", "--folder", str(tmp_path))
-        cluster.run("weirctl", "delivery", "create", "copy", "--stream", "orders", "--target", "lake", "--from", "trim-horizon", "--interval", "1s")
-        for name in "delivery-1", "broker-1", "broker-2", "broker-3":
-            cluster.local("restart", name, "--bin", bin_dir)
-        put_and_deliver(10)
-        assert "does not speak" in cluster.run(f"{bin_dir}/weirctl", "usage", check=False).stderr
-        cluster.local("restart", "controller-1", "--bin", bin_dir)
-        put_and_deliver(20)
-        cluster.env["PATH"] = f"{bin_dir}:{cluster.env['PATH']}"
-        expect_usage(cluster, {(None, "stream/orders"): {"put_bytes": 2000}, (None, "delivery/copy"): {"delivered_bytes": 990}})

@@ -13,11 +13,10 @@ import uuid
 
 import npm
 import pytest
-from old_programs import programs_of
 from wire import CREATE_STREAM, HELLO, RAFT, READ, WATCH, Wire, field
 
 from harness import ACCOUNT, Administrator, Caller, Cluster, attempt, error_of, patient, policy, unique, wait_for, wait_until
-from harness.base import FAKETIME, TREE, Failed, need_program
+from harness.base import FAKETIME, TREE, need_program
 from harness.clients import endpoint
 from harness.oidc import AUDIENCE, Key, Provider, encoded
 from harness.proxy import Proxy
@@ -425,28 +424,6 @@ def test_keys_are_fetched_through_the_proxy_of_the_environment(bin_dir, tmp_path
             provider.register(own, "--provider-ca", str(ca))
             wait_for("the keys", 20, lambda: listed(own, provider)["key_ids"])
         assert set(proxy.seen) == {("CONNECT", "login.example")}
-
-
-def test_providers_wait_for_the_upgrade_of_all_servers(bin_dir, tmp_path):
-    """A broker of 1.1 does not see a session's subject, and would ignore a Deny that names it."""
-    with Cluster(programs_of("4891400d"), deliveries=0, analysts=0, archivists=0) as old, Provider(tmp_path) as provider:
-        role = create_role(Administrator(old), provider.trust(ANN))
-        old.create("orders", 1)
-        weir, weirctl = (os.path.join(bin_dir, name) for name in ("weir", "weirctl"))
-        env = workload(old, provider, role, provider.token())
-        assert "takes no tokens" in old.run(weir, "stream", "list", env=env, check=False).stderr
-        create = weirctl, "iam", "provider", "create", provider.url, "--audience", AUDIENCE, "--provider-ca", str(provider.ca)
-        *others, last = old.names()
-        for name in others:
-            assert old.run(*create, check=False).returncode != 0, name
-            old.local("restart", name, "--bin", bin_dir)
-        assert "runs 1.1 or older" in old.run(*create, check=False).stderr
-        old.local("kill", last)
-        wait_for("the provider", 60, lambda: old.run(*create, check=False).returncode == 0)
-        with contextlib.suppress(Failed):  # it may exit before weir-local returns
-            old.local("start", last)
-        wait_for("the old broker's refusal", 30, lambda: "has identity providers" in old.log(last))
-        old.run(weir, "put", "orders", env=env, stdin="by token\n")
 
 
 # ---- token files ----

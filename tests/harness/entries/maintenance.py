@@ -3,10 +3,9 @@ import os
 import pathlib
 import shutil
 
-from .. import workloads
 from ..base import expect, wait_for
 from ..clients import unique
-from ..kafka_load import PARTITIONS, TOPIC
+from ..kafka_load import TOPIC
 from ..site import WORKER_KINDS
 
 
@@ -20,26 +19,17 @@ def _try_canaries(s):
 
 
 def upgrade(s):
-    """The site has begun with an earlier release. A first attempt is rolled back. Kafka's clients come when all is upgraded."""
-    s.site.create(TOPIC, PARTITIONS)
-    s.site.run("weir", "put", TOPIC, stdin="before the switch")
+    """The site has begun with the last release. A first attempt is rolled back."""
     s.ctl("controller", "backup", "--out", f"{s.site.work}/{unique('backup')}")
     _try_canaries(s)
     active = s.site.active_controller()
     for name in [*s.site.names_of("broker"), *sorted(s.site.names_of("controller"), key=active.__eq__), *s.site.names_of(WORKER_KINDS)]:
         s.site.wait_safe()
-        if name.startswith(("broker", "controller")):
-            expect(s.ctl("stream", "kafka", TOPIC, "on", check=False).returncode != 0, f"a stream has become a topic before {name} is upgraded")
-        if name.startswith("broker"):
-            s.site.listen_for_kafka(name)
         s.site.upgrade(name)
         wait_for(f"{name} runs the new program", 20, lambda name=name: s.site.is_upgraded(name))
         if name.endswith("-1"):
             s.goes_on()
-    if "sql upgrade" in s.ctl("sql", "describe", "totals").stdout:
-        wait_for("health advises the new SQL rules", 60, lambda: any(finding["code"] == "sql_old_rules" for finding in s.health()["findings"]))
-        s.ctl("sql", "upgrade", "totals")
-    s.start([workloads.kafka])
+    wait_for("the upgrade is finished", 60, lambda: s.ctl("upgrade", "finish", check=False).returncode == 0)
 
 
 def restart_brokers(s):
