@@ -23,10 +23,3 @@ bool gaps_count_is_upper_bound(const uint64_t *gaps, size_t values, uint64_t fro
     }
     return gaps_count_records(gaps, values, from, listed_from) > 0;
 }
-
-uint64_t gaps_listed_from(const uint64_t *gaps, size_t values, bool marks_merged,
-                          uint64_t local_start)
-{
-    return marks_merged || values < GAPS_VALUES_MIN ? local_start
-                                                    : max_u64(local_start, gaps[values - 4]);
-}

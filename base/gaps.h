@@ -2,7 +2,7 @@
  * SEAL) take them. The difference of two offsets is a number of records only without these.
  *
  * Leaders send gaps as a flat array: begin, end, begin, end ... The ranges are half-open, disjoint
- * and in any order. A broker of an older release sends none.
+ * and in any order.
  *
  * If they do not all fit, the oldest are merged into one of the same total length. The array then
  * ends with the range in which those really lie, reversed (end, begin) so that it counts as no gap.
@@ -21,11 +21,6 @@ enum { GAPS_VALUES_MIN = 8, GAPS_VALUES_MAX = 1024 };
 uint64_t gaps_count_records(const uint64_t *gaps, size_t values, uint64_t from, uint64_t to);
 
 /* Whether a count from `from` to the shard's end may be too high because gaps were merged, or
- * because it has offsets below `listed_from`, where the array may lack gaps. */
+ * because it has offsets below `listed_from`, where the array lacks the gaps of the archive. */
 bool gaps_count_is_upper_bound(const uint64_t *gaps, size_t values, uint64_t from,
                                uint64_t listed_from);
-
-/* That `listed_from`. Gaps below `local_start` are in the archive. A leader of 1.0 does not mark a
- * merge, so its oldest gap may be one. */
-uint64_t gaps_listed_from(const uint64_t *gaps, size_t values, bool marks_merged,
-                          uint64_t local_start);

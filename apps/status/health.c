@@ -148,10 +148,10 @@ static void look_at_processes(struct judge *judge, const struct processes *proce
     judge_filesystems(judge, processes->asks, processes->answers, processes->count);
 }
 
-/* An older release has nothing to check, and a user's verdict covers only what that user may see. */
+/* A user's verdict covers only what that user may see. */
 static bool has_check_failed(enum weir_status status)
 {
-    return status != WEIR_OK && status != WEIR_UNSUPPORTED && status != WEIR_DENIED;
+    return status != WEIR_OK && status != WEIR_DENIED;
 }
 
 static void add_unchecked(struct judge *judge, const char *code, const char *what,

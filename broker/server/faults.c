@@ -111,7 +111,7 @@ static void add_links(const struct faults *f, struct report *report)
     }
 }
 
-/* After an error the controller lets the last report expire. Those of release 1.0 reject the call. */
+/* After an error the controller lets the last report expire. */
 static void on_reply(struct session_request *request, const struct session_reply *reply)
 {
     (void)reply;

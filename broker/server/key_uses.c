@@ -53,7 +53,6 @@ static void settle_uses(struct key_uses *uses, bool is_stored)
     }
 }
 
-/* Controllers up to release 1.1 reject the call, and so do all during an upgrade. */
 static void on_uses_reply(struct session_request *request, const struct session_reply *reply)
 {
     struct key_uses *uses = CONTAINER_OF(request, struct key_uses, request);

@@ -336,10 +336,9 @@ static void take_status(struct weir_stream *stream, Weir__ShardStatus *status)
     struct weir_shard *shard = &stream->shards[number];
     struct shard_gaps *gaps = &gaps_of(stream)[number];
     free(gaps->values);
-    uint64_t listed_from = gaps_listed_from(status->gaps, status->n_gaps, status->marks_merged_gaps,
-                                            status->local_start);
-    *gaps = (struct shard_gaps){
-        .values = status->gaps, .count = status->n_gaps, .listed_from = listed_from}; /* moved */
+    *gaps = (struct shard_gaps){.values = status->gaps,
+                                .count = status->n_gaps,
+                                .listed_from = status->local_start}; /* moved */
     status->gaps = NULL;
     status->n_gaps = 0;
     shard->status_known = true;

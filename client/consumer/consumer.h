@@ -234,8 +234,8 @@ void consumer_check_restart(struct weir_consumer *consumer);
 void consumer_begin_stop_at_tip(struct weir_consumer *consumer); /* if that is newly wanted */
 bool lease_needs_tip(const struct weir_lease *lease);
 uint64_t consumer_stops_at_tip_ms(struct weir_consumer *consumer, uint64_t now); /* of LeaseSync */
-/* Stops if the reply allows it. False: these controllers cannot tell. */
-bool consumer_take_stop(struct weir_consumer *consumer, const Weir__LeaseSyncReply *reply);
+/* Stops if the reply allows it. */
+void consumer_take_stop(struct weir_consumer *consumer, const Weir__LeaseSyncReply *reply);
 
 /* position.c */
 void lease_note_lag(struct weir_lease *lease); /* after a read or a callback */

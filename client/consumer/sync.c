@@ -157,14 +157,11 @@ static void take_reply(struct weir_consumer *consumer, const Weir__LeaseSyncRepl
         core_hand_over(&consumer->core, reply->hand_over[i]->counter,
                        reply->hand_over[i]->within_ms, now);
     }
-    bool can_stop = consumer_take_stop(consumer, reply);
+    consumer_take_stop(consumer, reply);
     if (reply->n_missing > 0) {
         char text[WEIR_ERROR_TEXT_BYTES];
         (void)snprintf(text, sizeof(text), "there is no stream '%s' any more", reply->missing[0]);
         consumer_trouble(consumer, NULL, STATUS_NOT_FOUND, text);
-    } else if (!can_stop) {
-        consumer_trouble(consumer, NULL, STATUS_UNSUPPORTED,
-                         "it cannot stop at the tip beside other workers: upgrade the controllers");
     } else {
         consumer_end_trouble(consumer, NULL);
     }

@@ -77,16 +77,10 @@ uint64_t consumer_stops_at_tip_ms(struct weir_consumer *consumer, uint64_t now)
                : 0;
 }
 
-bool consumer_take_stop(struct weir_consumer *consumer, const Weir__LeaseSyncReply *reply)
+void consumer_take_stop(struct weir_consumer *consumer, const Weir__LeaseSyncReply *reply)
 {
-    if (consumer->sync_body.stops_at_tip_ms == 0) {
-        return true;
-    }
-    bool is_known = reply->stop != WEIR__LEASE_STOP__LEASE_STOP_UNKNOWN;
-    bool has_all = reply->leases == consumer->sync_body.n_shards;
-    if ((is_known ? reply->stop == WEIR__LEASE_STOP__LEASE_STOP_NOW : has_all) &&
-        are_all_at_tip(consumer)) {
+    if (consumer->sync_body.stops_at_tip_ms != 0 &&
+        reply->stop == WEIR__LEASE_STOP__LEASE_STOP_NOW && are_all_at_tip(consumer)) {
         weir_consumer_stop(consumer, 0);
     }
-    return is_known || reply->workers == 1;
 }

@@ -271,16 +271,10 @@ static void conclude(struct controller *c, struct session_call *call, const Weir
 void handle_give_up(struct controller *c, struct session_call *call, Weir__GiveUp *in)
 {
     const struct db_shard *shard = find_ledger(c, in->ledger);
-    const Weir__QueueLoads__Ledger *report =
-        shard != NULL ? ledgers_last_report(c, shard->id) : NULL;
     const Weir__LedgerSurvey *survey = NULL;
     if (shard == NULL) {
         session_reply_error(call, STATUS_NOT_FOUND, NULL,
                             "there is no ledger %s: weirctl queue ledgers lists them", in->ledger);
-    } else if (report != NULL && !report->takes_orders) {
-        session_reply_error(call, STATUS_UNSUPPORTED, NULL,
-                            "broker-%u leads the ledger, and runs an older release",
-                            shard->leader.broker);
     } else if (!in->dry_run && missing_broker(c, shard) != 0) {
         session_reply_error(call, STATUS_IN_USE, NULL,
                             "broker-%u is down and may have these messages: start it, or run "

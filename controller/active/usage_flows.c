@@ -74,7 +74,6 @@ static void add_fan_out(const struct controller *c, const Weir__FlowCount *in, s
         if (row == NULL) {
             continue;
         }
-        /* A worker of release 1.2 counts only messages. */
         uint64_t notifications = one->notifications != 0 ? one->notifications : one->delivered;
         row->amounts[USAGE_NOTIFICATIONS] += notifications;
         row->amounts[USAGE_NOTIFIED_BYTES] += one->delivered_bytes;

@@ -395,8 +395,8 @@ enum copy_state members_state(const struct controller *c,
             last = client;
         }
     }
-    if (last == NULL || session_standing(last->session) == NULL) {
-        return COPY_CURRENT; /* up to release 1.0, an idle controller may be silent */
+    if (last == NULL) {
+        return COPY_CURRENT;
     }
     return controller_now(c) > last->heard_ms + MEMBER_SILENT_MS ? COPY_OFFLINE
            : last->stalled_ms >= RAFT_NODE_STALL_MS              ? COPY_BEHIND

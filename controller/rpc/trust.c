@@ -172,8 +172,7 @@ void trust_greet(struct controller *c, struct session *session)
     }
     trace(TRACE_WARNING, "members", "%s is rejected: %s", session_peer(session)->name,
           reasons[verdict].text);
-    /* Up to release 1.0 the message ends its receiver, so only the majority's leader sends it. */
-    if (verdict == TRUST_FORGETFUL && (c->active || session_standing(session) != NULL)) {
+    if (verdict == TRUST_FORGETFUL) {
         Weir__Removed message = WEIR__REMOVED__INIT;
         message.forgetful = true;
         status_ignore(

@@ -59,10 +59,6 @@ def wait_safe(cluster, seconds=60):
     return said
 
 
-def formats_written(said):
-    return {(f["name"], f["writes"]) for process in said["processes"] for f in process["formats"]}
-
-
 def expect_formats(said):
     """Every process tells what it writes and reads, as docs/operating/upgrades.md has it."""
     for process in said["processes"]:

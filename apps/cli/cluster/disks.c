@@ -86,8 +86,7 @@ static int print_table(const struct program *program, const struct weir_cluster 
     }
     for (size_t i = 0; i < cluster->broker_count; i++) {
         if (!reports_disks(cluster, cluster->brokers[i].id)) {
-            (void)printf("%s reports no disks: it is down, or runs an older version\n",
-                         cluster->brokers[i].name);
+            (void)printf("%s reports no disks: it is down\n", cluster->brokers[i].name);
         }
     }
     return code;

@@ -144,7 +144,7 @@ static struct view *view_take(struct program *program, struct weir_error *error)
         take_broker(view, &view->processes.cluster->brokers[i], &view->brokers[i]);
     }
     count_lacking(view);
-    struct weir_error ignored; /* older controllers know none */
+    struct weir_error ignored;
     (void)!applications_take(program, ANSWER_MS, &view->applications, &ignored);
     return view;
 }

@@ -31,9 +31,6 @@ static void print_unchecked(const char *what, enum weir_status status, const cha
         (void)printf("%s were not checked: that needs %s\n", what, permission);
     } else if (status == WEIR_BUSY) {
         (void)printf("%s were not checked: the cluster is busy, or being restored\n", what);
-    } else if (status == WEIR_UNSUPPORTED) {
-        (void)printf("%s were not checked: the controllers run an older release; use its weirctl\n",
-                     what);
     } else if (status != WEIR_OK) {
         (void)printf("%s were not checked: no active controller listed them in time\n", what);
     }

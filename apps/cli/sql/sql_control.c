@@ -30,18 +30,12 @@ static int define(struct program *program, const struct weir_define_options *opt
 /* The cluster's time, at which what begins now begins. */
 static int read_time(struct program *program, int64_t *out)
 {
-    const struct weir_app_request request = {.action = WEIR_APP_LIST};
-    struct weir_apps *apps = NULL;
     struct weir_identity *identity = NULL;
     struct weir_error error = {0};
     enum weir_status status =
         weir_identity_get(program->client, NULL, 0, program->timeout_ms, &identity, &error);
-    if (status != WEIR_OK && status != WEIR_UNAVAILABLE) { /* controllers up to 557dabd */
-        status = weir_app(program->client, &request, program->timeout_ms, &apps, &error);
-    }
-    *out = (int64_t)(identity ? identity->time_ms : apps ? apps->time_ms : 0);
+    *out = (int64_t)(identity ? identity->time_ms : 0);
     weir_identity_free(identity);
-    weir_apps_free(apps);
     return status == WEIR_OK ? EXIT_CODE_OK : program_error(program, &error);
 }
 

@@ -146,11 +146,7 @@ void handle_describe_queue(struct gateway_request *r)
 static void on_control_reply(struct gateway_request *r, enum status status, const char *text,
                              const void *reply)
 {
-    if (status == STATUS_UNSUPPORTED) { /* not a 500: retries would only delay the message */
-        gateway_reject(r, EXCEPTION_INVALID_ARGUMENT,
-                       "Queues need the upgrade of all controllers and brokers: %s",
-                       text != NULL ? text : status_text(status));
-    } else if (status != STATUS_OK) {
+    if (status != STATUS_OK) {
         gateway_reject_status(r, status, text);
     } else if (api_operations[r->operation].answer == API_ANSWER_EMPTY) {
         answer_empty(r);

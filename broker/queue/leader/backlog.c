@@ -108,9 +108,7 @@ static bool may_count_too_many(const struct source *source, uint64_t offset)
     uint64_t examined =
         is_floor_current && offset >= listed.begin ? max_u64(offset, listed.end) : offset;
     return gaps_count_is_upper_bound(source->gaps, source->gap_values, examined,
-                                     source->local_start) ||
-           gaps_count_is_upper_bound(source->gaps, source->gap_values, offset,
-                                     source->unmerged_from);
+                                     source->local_start);
 }
 
 struct ledger_backlog streams_backlog(void *context, const struct ledger_position *position)

@@ -194,8 +194,6 @@ static void on_status(struct outgoing_call *call, const struct leader_reply *rep
     check_cursor(call->leadership, source, shard->commit);
     source->commit = max_u64(source->commit, shard->commit);
     source->local_start = shard->local_start;
-    source->unmerged_from =
-        gaps_listed_from(shard->gaps, shard->n_gaps, shard->marks_merged_gaps, 0);
     source->has_gaps = shard->n_members > 0;
     const struct route_stream *stream =
         route_stream(call->leadership->set->options.route, (uint32_t)(source->shard >> 32));

@@ -38,9 +38,8 @@ struct source {
 
     uint64_t commit, *gaps; /* base/gaps.h */
     size_t gap_values;
-    bool has_gaps;          /* only its leader lists them, and it has answered the last call */
-    uint64_t unmerged_from; /* below it, a leader of 1.0 may have merged gaps */
-    uint64_t local_start;   /* what lies below is only in the archive */
+    bool has_gaps;        /* only its leader lists them, and it has answered the last call */
+    uint64_t local_start; /* what lies below is only in the archive */
     struct archived_gaps {
         struct offset_span listed;
         struct buf spans; /* the control batches in there, as ascending struct offset_span */

@@ -11,7 +11,6 @@ enum { UNFIT_SLOW_DISK = 1 /* of BrokerBeat.unfit */ };
 
 /* ---- registration ---- */
 
-/* With one group the message is that of earlier releases. */
 static bool lists_disks(const struct disks *disks)
 {
     return disks->total > 1;
@@ -102,9 +101,6 @@ void disks_on_registered(const struct disks *disks, uint32_t group)
               "cannot delete the files restored, duplicate, displaced and " ACCEPT_COPY
               " in %s: do that before the next start",
               disk->path);
-    }
-    if (lists_disks(disks)) {
-        store_require_groups(disks->disk[group].store);
     }
 }
 

@@ -316,13 +316,6 @@ struct save_job {
     enum status status;
 };
 
-/* An older release would take the newest epochs for all. */
-static void raise_format(struct task *task)
-{
-    struct save_job *job = CONTAINER_OF(task, struct save_job, task);
-    job->status = store_raise_format(job->store, DIRECTORY_WITH_EPOCHS);
-}
-
 static void write_file(struct task *task)
 {
     struct save_job *job = CONTAINER_OF(task, struct save_job, task);
@@ -355,10 +348,7 @@ enum status log_epochs_save_now(struct store *store)
     if (!is_due(store) || encode(store, &job.file) != STATUS_OK) {
         return STATUS_OK;
     }
-    raise_format(&job.task);
-    if (job.status == STATUS_OK) {
-        write_file(&job.task);
-    }
+    write_file(&job.task);
     finish(&job);
     return store->out;
 }
@@ -369,20 +359,6 @@ static void on_file_written(struct task *task)
     job->store->epochs_saving = false;
     finish(job);
     free(job);
-}
-
-/* The identity is the writer's; the file may be large, and must not hold up the ring. */
-static void on_format_raised(struct task *task)
-{
-    struct save_job *job = CONTAINER_OF(task, struct save_job, task);
-    bool goes_on = job->status == STATUS_OK && !job->store->closing;
-    job->status = job->status == STATUS_OK ? STATUS_CANCELLED : job->status; /* until it has run */
-    if (goes_on) {
-        job->task = (struct task){.run = write_file, .done = on_file_written};
-        disk_worker_submit(&job->store->reader, &job->task);
-    } else {
-        on_file_written(task);
-    }
 }
 
 static void warn(struct store *store)
@@ -414,7 +390,7 @@ void log_epochs_look(struct store *store)
     }
     job->store = store;
     job->status = STATUS_CANCELLED; /* until it has run */
-    job->task = (struct task){.run = raise_format, .done = on_format_raised};
+    job->task = (struct task){.run = write_file, .done = on_file_written};
     store->epochs_saving = true;
-    disk_worker_submit(&store->writer, &job->task);
+    disk_worker_submit(&store->reader, &job->task); /* a large file must not hold up the ring */
 }

@@ -79,7 +79,7 @@ enum status disk_identity_write(const struct disk *disk, const char *dir,
     for (size_t i = 0; i < IDENTITY_COPIES; i++) {
         uint8_t *at = file + i * COPY_STRIDE;
         put_u32(at, IDENTITY_MAGIC);
-        put_u32(at + 8, identity->format != 0 ? identity->format : DIRECTORY_OLDEST);
+        put_u32(at + 8, identity->format);
         put_u32(at + 12, identity->broker);
         memcpy(at + 16, identity->cluster_id, CLUSTER_ID_BYTES);
         memcpy(at + 32, identity->disk_id, DISK_ID_BYTES);
@@ -90,16 +90,14 @@ enum status disk_identity_write(const struct disk *disk, const char *dir,
     return disk_replace_file(disk, dir, path, file, sizeof(file));
 }
 
-enum status store_raise_format(struct store *store, uint32_t format)
+static enum status store_raise_format(struct store *store, uint32_t format)
 {
     struct identity identity;
-    (void)pthread_mutex_lock(&store->identity_lock);
     enum status status = disk_identity_read(store->disk, store->dir, &identity);
     if (status == STATUS_OK && identity.format < format) {
         identity.format = format;
         status = disk_identity_write(store->disk, store->dir, &identity);
     }
-    (void)pthread_mutex_unlock(&store->identity_lock);
     return status;
 }
 
@@ -177,39 +175,6 @@ bool store_peek(const struct store_options *options, struct store_info *out)
     }
     memcpy(out->disk_id, identity.disk_id, DISK_ID_BYTES);
     return true;
-}
-
-struct raise_job {
-    struct task task;
-    struct store *store;
-    enum status status;
-};
-
-static void raise_for_groups(struct task *task)
-{
-    struct raise_job *job = CONTAINER_OF(task, struct raise_job, task);
-    job->status = store_raise_format(job->store, DIRECTORY_WITH_GROUPS);
-}
-
-static void on_raised(struct task *task)
-{
-    struct raise_job *job = CONTAINER_OF(task, struct raise_job, task);
-    if (job->status == STATUS_IO) {
-        job->store->out = STATUS_IO;
-    }
-    free(job);
-}
-
-/* After a failure the next start tries again; until then the
- * controllers refuse an older release. */
-void store_require_groups(struct store *store)
-{
-    struct raise_job *job = store->out == STATUS_OK ? malloc(sizeof(*job)) : NULL;
-    if (job != NULL) {
-        *job = (struct raise_job){.task = {.run = raise_for_groups, .done = on_raised},
-                                  .store = store};
-        disk_worker_submit(&store->writer, &job->task);
-    }
 }
 
 NODISCARD static enum status require_format(struct store *store, uint32_t format, bool *has_it)

@@ -14,19 +14,13 @@
 
 enum { DIRECTORY_FORMAT = FORMAT_DIRECTORY, DIRECTORY_OLDEST = OLDEST_DIRECTORY };
 
-/* A directory has the oldest format that describes it, so that older releases can open it for as
- * long as possible. */
-enum {
-    DIRECTORY_WITH_BULK = 2,
-    DIRECTORY_WITH_EPOCHS = 3,
-    DIRECTORY_WITH_GROUPS = 3,
-    DIRECTORY_WITH_ORDINALS = 4,
-    DIRECTORY_WITH_FLOORS = 5
-};
+/* A directory gets the first of these when it is opened. The others come on demand, because they also
+ * tell a broker that starts what it need not look for. */
+enum { DIRECTORY_PLAIN = 3, DIRECTORY_WITH_ORDINALS = 4, DIRECTORY_WITH_FLOORS = 5 };
 
 struct identity {
     uint32_t broker;
-    uint32_t format; /* 0, when written: the oldest */
+    uint32_t format;
     uint8_t cluster_id[CLUSTER_ID_BYTES], disk_id[DISK_ID_BYTES];
 };
 
@@ -36,9 +30,6 @@ NODISCARD enum status disk_identity_read(const struct disk *disk, const char *di
                                          struct identity *out);
 NODISCARD enum status disk_identity_write(const struct disk *disk, const char *dir,
                                           const struct identity *identity);
-
-/* Raises the directory's format to at least `format`, durably. Blocks; any thread. */
-NODISCARD enum status store_raise_format(struct store *store, uint32_t format);
 
 /* No greater boot id than this was used: it is more than a slot says when the other is damaged.
  * NOT_FOUND, CORRUPT (also: of another disk). */

@@ -108,9 +108,6 @@ void store_info(const struct store *store, struct store_info *out);
  * it has none, or store_open() will say what is wrong. */
 bool store_peek(const struct store_options *options, struct store_info *out);
 
-/* Raises the directory's format, in the background, so that releases without groups refuse it. */
-void store_require_groups(struct store *store);
-
 /* Raises the directory's format, so that releases without batch format 2 refuse it. The first call
  * blocks for a sync. shard_log_append() does it, too; call it before a step that cannot be taken back.
  * BUSY: not now. IO: the disk is out. */

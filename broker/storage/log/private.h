@@ -217,10 +217,9 @@ struct store {
     struct journal *journal;
     struct cache cache;
     int lock_fd, event_fd;
-    pthread_mutex_t identity_lock; /* held while its format is raised */
-    bool has_ordinals;             /* the directory's format allows batches of format 2 */
-    bool has_floors;               /* ... and FLOOR batches */
-    uint64_t refusals;             /* as in struct store_status */
+    bool has_ordinals; /* the directory's format allows batches of format 2 */
+    bool has_floors;   /* ... and FLOOR batches */
+    uint64_t refusals; /* as in struct store_status */
 
     struct idmap map;
     struct list shards;

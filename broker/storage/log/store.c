@@ -93,7 +93,7 @@ static enum status format(struct store *store, struct identity *out, struct erro
     if (status != STATUS_OK) {
         return status;
     }
-    struct identity identity = {.broker = store->options.broker};
+    struct identity identity = {.broker = store->options.broker, .format = DIRECTORY_PLAIN};
     memcpy(identity.cluster_id, store->options.cluster_id, CLUSTER_ID_BYTES);
     random_fill(identity.disk_id, DISK_ID_BYTES);
     memcpy(store->journal_options.id, identity.disk_id, JOURNAL_ID_BYTES);
@@ -171,6 +171,13 @@ static enum status identify(struct store *store, struct error *error)
     status = identity_check(store, &identity, error);
     if (status != STATUS_OK) {
         return status;
+    }
+    if (identity.format < DIRECTORY_PLAIN) {
+        identity.format = DIRECTORY_PLAIN;
+        /* A full disk must open all the same: the next start tries again. */
+        if (disk_identity_write(store->disk, store->dir, &identity) == STATUS_IO) {
+            return error_set(error, STATUS_IO, "cannot write %s/identity", store->dir);
+        }
     }
     store->has_ordinals = identity.format >= DIRECTORY_WITH_ORDINALS;
     store->has_floors = identity.format >= DIRECTORY_WITH_FLOORS;
@@ -327,7 +334,6 @@ enum status store_new(const struct store_options *options, struct store **out, s
     }
     store->disk = extents_disk(store->extents);
     store->lock_fd = store->event_fd = -1;
-    store->identity_lock = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
     store->direct_bytes = options->direct_bytes;
     list_init(&store->shards);
     list_init(&store->touched);
@@ -480,7 +486,6 @@ void store_free(struct store *store)
         shard_log_free(log);
     }
     free(store->staging);
-    (void)pthread_mutex_destroy(&store->identity_lock);
     log_cache_release(store);
     removals_release(&store->removals);
     extents_free(store->extents);
@@ -534,8 +539,9 @@ enum status store_join_cluster(struct store *store, const uint8_t id[CLUSTER_ID_
         return error_set(error, STATUS_WRONG_CLUSTER,
                          "the data directory %s belongs to another cluster", store->dir);
     }
-    struct identity identity = {0};
-    status_ignore(disk_identity_read(store->disk, store->dir, &identity), "for its format");
+    struct identity identity = {.format = store->has_floors     ? DIRECTORY_WITH_FLOORS
+                                          : store->has_ordinals ? DIRECTORY_WITH_ORDINALS
+                                                                : DIRECTORY_PLAIN};
     identity.broker = store->info.broker;
     memcpy(identity.cluster_id, id, CLUSTER_ID_BYTES);
     memcpy(identity.disk_id, store->info.disk_id, DISK_ID_BYTES);

@@ -152,20 +152,13 @@ static enum status write_piece(struct store *store, const struct segment *segmen
     return status;
 }
 
-/* Bulk files need a directory, and an older program must not take what lies there for lost. */
-static enum status begin_bulk(struct store *store)
-{
-    enum status status = store_raise_format(store, DIRECTORY_WITH_BULK);
-    return status == STATUS_OK ? extents_begin(store->extents) : status;
-}
-
 /* The large batches that follow one another in their segment from operation *i on stay where the
  * journal has them, and *i moves behind them. The batch at *i may be copied instead after any error but
  * IO: a write or sync that has failed is never tried again, by another way neither. */
 static enum status refer(struct store *store, const struct apply_job *job, uint32_t *i)
 {
     const struct segment *segment = job->op[*i].segment;
-    enum status status = extents_in_use(store->extents) ? STATUS_OK : begin_bulk(store);
+    enum status status = extents_in_use(store->extents) ? STATUS_OK : extents_begin(store->extents);
     struct extent extent[EXTENTS_AT_ONCE];
     uint32_t count = 0, taken = 0;
     uint64_t end = job->op[*i].at;

@@ -101,7 +101,7 @@ class Record(Position):
 
     @property
     def details(self) -> Details | None:
-        """None unless the reader or consumer was opened with details=True, and the brokers are newer than release 1.2."""
+        """None unless the reader or consumer was opened with details=True."""
         details = getattr(self, "_details", None)
         if isinstance(details, tuple):
             key, headers, *numbers, is_tombstone = details

@@ -19,7 +19,7 @@ struct lag_shard {
     uint64_t bytes, written_ms; /* on one disk; when the newest record arrived, Unix milliseconds */
     const uint64_t *gaps;       /* as in base/gaps.h; lag_report() copies them */
     size_t gap_values;
-    uint64_t local_start; /* offsets below it may be unlisted gaps: gaps_listed_from() */
+    uint64_t local_start; /* offsets below it may be unlisted gaps */
     uint64_t reported_ms; /* by any clock: it is only stored */
     bool has_ordinals;    /* it is a partition of a Kafka topic, with these offsets of Kafka's: */
     uint64_t first_ordinal, next_ordinal;

@@ -69,15 +69,19 @@ static void in_directory(const struct world *w, const char *command)
     assert_int_equal(system(line), 0);
 }
 
-TEST(a_few_epochs_stay_in_the_journal_where_older_releases_read_them)
+TEST(a_directory_of_the_first_format_keeps_its_epochs_and_is_raised_when_it_is_opened)
 {
     struct world w;
+    struct identity identity;
     world_open(&w);
     lead(&w, 1, 100);
+    assert_int_equal(disk_identity_read(disk_os(), w.f.dir, &identity), STATUS_OK);
+    identity.format = DIRECTORY_OLDEST;
+    assert_int_equal(disk_identity_write(disk_os(), w.f.dir, &identity), STATUS_OK);
     world_reopen(&w);
     world_reopen(&w);
     expect_epochs(w.log, 1, 100);
-    assert_int_equal(directory_format(&w), DIRECTORY_OLDEST);
+    assert_int_equal(directory_format(&w), DIRECTORY_PLAIN);
     world_close(&w);
 }
 
@@ -87,7 +91,6 @@ TEST(many_epochs_leave_the_journal_and_are_not_forgotten)
     world_open(&w);
     lead(&w, 1, EPOCHS);
     look_until_state_is_below(&w, 200);
-    assert_int_equal(directory_format(&w), DIRECTORY_WITH_EPOCHS);
     for (uint32_t start = 1; start <= 3; start++) {
         lead(&w, EPOCHS + start, EPOCHS + start);
         world_reopen(&w);

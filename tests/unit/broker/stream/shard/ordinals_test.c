@@ -114,8 +114,8 @@ TEST(a_topic_begins_with_its_epoch_and_raises_the_directory)
     put(&w, 1, 5);
     assert_false(shard_has_ordinals(shard));
     assert_int_equal(look_up(shard, 2, SHARD_LOOKUP_FIRST, 0).status, STATUS_NOT_LEADER);
-    assert_int_equal(directory_format(&w, 1), DIRECTORY_OLDEST);
-    assert_int_equal(directory_format(&w, 3), DIRECTORY_OLDEST);
+    assert_int_equal(directory_format(&w, 1), DIRECTORY_PLAIN);
+    assert_int_equal(directory_format(&w, 3), DIRECTORY_PLAIN);
 
     w.has_ordinals = true;
     elect(&w, 1, 2);
