@@ -135,6 +135,7 @@ LAYERS = {
     "lib/function": "lib/delivery/event lib/objects",
     "apps/status": "lib/kafka_topic lib/risk client/admin lib/delivery/spec lib/flow proto/schema",
     "apps/worker": "client/admin lib/flow proto/schema client/handle lib/aws lib/delivery/spec lib/process",
+    "apps/rejected": "client/admin client/handle lib/flow proto/schema",
     "apps/registry": "client/admin lib/delivery/spec lib/serde proto/schema",
     "apps/topics/enqueue": "client/cluster proto/schema",
     "apps/topics/server": "apps/worker lib/access lib/objects client/consumer client/handle client/producer client/reader lib/delivery/spec lib/flow "
@@ -147,16 +148,17 @@ PARTS = {
     "lib/sql": "lib/delivery/name lib/record lib/record/file lib/gzip lib/serde proto/wire",
     "apps/topics": "lib/access lib/aws lib/delivery/* lib/function lib/objects lib/topics",
     "apps/analytics": "lib/flow apps/worker lib/sql/* lib/delivery/name lib/delivery/spec lib/analytics lib/aws lib/http lib/process client/reader "
-                      "client/admin client/producer lib/record apps/registry",
+                      "client/admin client/producer lib/record apps/registry apps/rejected proto/schema",
     "apps/archivist": "apps/worker lib/objects client/admin client/cluster client/handle lib/archive lib/delivery/spec lib/process proto/*",
     "apps/delivery": "apps/worker lib/access lib/flow apps/topics/server lib/aws lib/topics lib/delivery/* lib/objects lib/http lib/process lib/gzip "
-                     "apps/analytics/snapshots apps/analytics/stated apps/registry client/admin lib/function lib/record lib/serde proto/schema "
+                     "apps/analytics/snapshots apps/analytics/stated apps/registry apps/rejected client/admin lib/function lib/record lib/serde proto/schema "
                      "client/consumer client/handle client/producer client/queue client/reader",
-    "apps/console": "lib/access apps/analytics/definition apps/cli/common apps/cli/data apps/cli/stream apps/status lib/aws lib/delivery/* lib/http lib/iam "
+    "apps/console": "apps/rejected lib/access "
+                    "apps/analytics/definition apps/cli/common apps/cli/data apps/cli/stream apps/status lib/aws lib/delivery/* lib/http lib/iam "
                     "client/admin lib/objects lib/oidc lib/process lib/topics proto/net proto/schema lib/gzip lib/record",
     "apps/cli": "lib/flow lib/access lib/analytics lib/archive apps/status lib/topics lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec "
                 "apps/analytics/definition apps/analytics/live lib/usage lib/record lib/record/file lib/gzip lib/sql/plan "
-                "apps/registry lib/serde apps/analytics/prepare apps/analytics/stated apps/analytics/tables lib/sql/record lib/sql/task "
+                "apps/registry apps/rejected lib/serde apps/analytics/prepare apps/analytics/stated apps/analytics/tables lib/sql/record lib/sql/task "
                 "lib/aws lib/oidc client/cluster proto/net client/admin client/queue client/reader proto/schema proto/wire lib/kafka_topic",
 }
 # Folders whose headers are all public; and everywhere the list of what mutants leave out.
@@ -184,7 +186,8 @@ PUBLIC = ("lib/serde/framed.h", "lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/
           "apps/topics/server/topics.h", "apps/worker/watch.h", "broker/queue/core/queue.h",
           "broker/queue/leader/ledgers.h", "broker/queue/router/front.h", "broker/replica/confirm_leader.h", "lib/sql/task/output.h",
           "broker/stream/shard/archive.h", "broker/stream/shard/payload_cache.h", "controller/raft/backup.h", "lib/sql/plan/partition.h",
-          "broker/queue/core/salvage.h", "lib/flow/tracker.h", "lib/flow/counts.h", "lib/flow/flaws.h", "lib/flow/totals.h", "apps/worker/counts.h",
+          "broker/queue/core/salvage.h", "lib/flow/tracker.h", "lib/flow/counts.h", "lib/flow/flaws.h",
+          "lib/flow/extents.h", "lib/flow/totals.h", "apps/worker/counts.h",
           "controller/state/db/flows.h", "lib/sql/record/nested.h", "lib/sql/record/stated.h", "lib/record/file/objects.h", "broker/stream/shard/due.h",
           "lib/usage/owner.h", "lib/usage/prices.h", "lib/record/file/text.h", "broker/stream/history/meter.h", "controller/state/db/usage.h",
           "controller/active/kafka_groups.h", "controller/state/command/kafka_groups.h", "controller/state/db/kafka_groups.h",

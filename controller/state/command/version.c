@@ -17,6 +17,9 @@ static const struct since {
     const ProtobufCMessageDescriptor *message;
     uint32_t field, version;
 } fields_since[] = {
+    {&weir__command__descriptor, WEIR__COMMAND__KIND_REJECTED, 9},
+    {&weir__stream_attributes__descriptor, 2400 /* rejected_of_stream */, 9},
+    {&weir__stream_attributes__descriptor, 2401 /* rejected_of_queue */, 9},
     {&weir__stream_attributes__descriptor, 2800 /* hides_sizes */, 9},
 };
 
