@@ -21,7 +21,7 @@
 #include <weir/queue.h>
 
 #include "base/arena.h"
-#include "proto/schema/rejected.pb-c.h"
+#include "lib/flow/extents.h"
 
 /* ---- records ---- */
 
@@ -126,8 +126,6 @@ WEIR_NODISCARD enum weir_status rejected_order_retry(struct weir_client *client,
                                                      struct weir_error *error);
 
 /* ---- running a retry, for workers ---- */
-
-enum { REJECTED_CLAIM_MS = 30 * 1000, RETRY_NOTE_BYTES_MAX = 4096 };
 
 /* Each of the three calls takes the retry, or renews the claim, for REJECTED_CLAIM_MS.
  *

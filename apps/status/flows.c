@@ -22,6 +22,7 @@ void flow_write(const Weir__Flow *flow, struct json *json)
     json_string(json, "state", flow_state_name(flow_state(flow)));
     json_bool(json, "dropping", flow_is_dropping(flow));
     json_bool(json, "rejecting", flow->is_rejecting);
+    json_number(json, "open_rejected", flow->open_rejected);
     json_bool(json, "wrong_table", flow->has_wrong_table);
     json_bool(json, "rebalancing", flow->keeps_rebalancing);
     json_number(json, "waiting", flow->waiting);

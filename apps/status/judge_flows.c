@@ -8,6 +8,7 @@
 #include "apps/status/group_name.h"
 #include "apps/status/rules.h"
 #include "base/date.h"
+#include "base/minmax.h"
 #include "lib/flow/totals.h"
 
 struct wording {
@@ -341,19 +342,55 @@ static void add_loss(struct judge *judge, const struct phrases *p)
     }
 }
 
+static void add_lost_rejected(struct judge *judge, const struct phrases *p)
+{
+    const Weir__Flow *flow = p->flow;
+    char ago[DURATION_BYTES], todo[JUDGE_TEXT_BYTES + FLOW_ID_BYTES];
+    uint64_t lost = min_u64(flow->lost_rejected, flow->dropped);
+    judge_duration(flow->dropped_ms, ago);
+    judge_add(
+        judge, &p->about, PROBLEM,
+        with_acknowledgement(
+            flow,
+            "retry or dismiss rejected records sooner; a rewind reads those again that the source still has",
+            todo),
+        "%s has lost %" PRIu64
+        " rejected record%s, the last %s ago: after 14 days, or to make room in a full store",
+        p->who, lost, lost == 1 ? "" : "s", ago);
+}
+
+static void add_open_rejected(struct judge *judge, struct phrases *p)
+{
+    const Weir__Flow *flow = p->flow;
+    const char *kind = flow_kind_name(flow->kind), *reason = flow->counts->reason;
+    char todo[JUDGE_TEXT_BYTES];
+    (void)snprintf(todo, sizeof(todo),
+                   "see them with weirctl rejected list --%s %s; then weirctl rejected retry, or "
+                   "weirctl rejected dismiss",
+                   kind, flow->name);
+    judge_add(judge, &p->about, WARNING, todo,
+              "%s has rejected %" PRIu64 " record%s that nobody has retried or dismissed%s%s",
+              p->who, flow->open_rejected, flow->open_rejected == 1 ? "" : "s",
+              reason[0] != '\0' ? "; the last reason: " : "", reason);
+    if (flow->has_full_store) {
+        p->about.code = CODE(rejected_store_full);
+        judge_add(judge, &p->about, PROBLEM, todo,
+                  "%s has no room for more rejected records, so it waits at the next one%s", p->who,
+                  p->facts);
+    }
+}
+
+/* Of a flow without a store: a subscription, or any flow before the upgrade is finished. */
 static void add_rejecting(struct judge *judge, const struct phrases *p)
 {
     const Weir__FlowCounts *totals = p->flow->counts;
     uint64_t records = totals->period_records + totals->earlier_records;
     uint64_t rejected = totals->period_rejected + totals->earlier_rejected;
     char todo[JUDGE_TEXT_BYTES + FLOW_ID_BYTES];
-    const char *advice = p->flow->kind == FLOW_KIND(SQL)
-                             ? "see weirctl sql errors, and correct the SQL or its input"
-                         : p->flow->kind != FLOW_KIND(DELIVERY)
-                             ? "fix the subscriber; its dead-letter queue has the messages"
-                         : totals->flaws != NULL && totals->flaws->has_keys
-                             ? "correct the delivery or its input, and rewind it"
-                             : "correct the delivery or its input, and redrive its errors";
+    const char *advice =
+        p->flow->kind == FLOW_KIND(SUBSCRIPTION)
+            ? "fix the subscriber; its dead-letter queue has the messages"
+            : "correct it or its input; after weirctl upgrade finish the cluster keeps such records";
     judge_add(judge, &p->about, WARNING, with_acknowledgement(p->flow, advice, todo),
               "%s has rejected %" PRIu64 " of its last %" PRIu64 " %ss: %s", p->who, rejected,
               records > rejected ? records : rejected, p->wording->unit, totals->reason);
@@ -520,11 +557,20 @@ void judge_flow(struct judge *judge, const Weir__Flow *flow, const struct weir_a
     write_phrases(flow, &p);
     if (flow_is_dropping(flow)) {
         p.about.code = CODE(flow_dropping);
-        add_loss(judge, &p);
+        if (flow->lost_rejected > 0) {
+            add_lost_rejected(judge, &p);
+        }
+        if (flow->dropped > flow->lost_rejected || flow->lost_rejected == 0) {
+            add_loss(judge, &p);
+        }
     }
     if (flow->is_rejecting && flow->counts != NULL) {
         p.about.code = CODE(flow_rejecting);
-        add_rejecting(judge, &p);
+        if (flow->open_rejected > 0) {
+            add_open_rejected(judge, &p);
+        } else {
+            add_rejecting(judge, &p);
+        }
     }
     if (flow->counts != NULL && flow->counts->flaws != NULL) {
         add_flaws(judge, &p, flow->counts->flaws);

@@ -184,6 +184,58 @@ static bool knows_permissions(const struct judge *j, struct session_call *call)
     return !is_in_doubt(j, call) || reject(call, STATUS_UNAVAILABLE, IN_DOUBT);
 }
 
+/* ---- stores of rejected records ---- */
+
+/* A store is read as its source is, but has keys of its own: the source may have changed its key. */
+struct store_source {
+    struct access_resource resource;
+    Weir__StreamAttributes with_store_keys;
+};
+
+static bool is_store(const struct route_stream *stream)
+{
+    return (stream->attributes->rejected_of_stream | stream->attributes->rejected_of_queue) != 0;
+}
+
+/* False: it is deleted, or not known here yet. */
+static bool find_store_source(const struct judge *j, const struct route_stream *store,
+                              struct store_source *out)
+{
+    const Weir__StreamAttributes *own = store->attributes;
+    const struct route_stream *stream = route_stream(j->route, own->rejected_of_stream);
+    const Weir__QueueRow *queue =
+        own->rejected_of_queue != 0 ? catalog_get(j->catalog, own->rejected_of_queue) : NULL;
+    out->resource = queue != NULL    ? queue_of(j, queue->name, queue)
+                    : stream != NULL ? access_stream(stream->name, stream->attributes)
+                                     : (struct access_resource){0};
+    if (out->resource.stream == NULL) {
+        return false;
+    }
+    out->with_store_keys = *out->resource.stream;
+    out->with_store_keys.encrypted = own->encrypted;
+    out->with_store_keys.key_id = own->key_id;
+    out->with_store_keys.ring_key = own->ring_key;
+    out->with_store_keys.former_keys = own->former_keys;
+    out->with_store_keys.n_former_keys = own->n_former_keys;
+    return true;
+}
+
+NODISCARD static enum status decide_on_store(const struct judge *j, const struct session_call *call,
+                                             const struct route_stream *store, bool is_probe,
+                                             char why[RIGHTS_TEXT_BYTES])
+{
+    static const char unknown[] = "the source of these rejected records is not known here";
+    struct store_source source;
+    if (!find_store_source(j, store, &source)) {
+        memcpy(why, unknown, sizeof(unknown));
+        return STATUS_UNAVAILABLE;
+    }
+    enum access_rule rule = access_rule_to_read(&source.resource);
+    enum status status = decide(j, call, rule, &source.resource, is_probe, why);
+    source.resource.stream = &source.with_store_keys;
+    return status != STATUS_OK ? status : decide(j, call, rule, &source.resource, true, why);
+}
+
 /* ---- calls about one shard ---- */
 
 /* Without the stream's name no policy can decide. A replica may be here all the same: before the
@@ -219,6 +271,12 @@ static bool allows_on_shard(const struct judge *j, struct session_call *call, en
         (call->method == RPC_READ || call->method == RPC_RESOLVE) &&
         site_is_replaced(route_settings(j->route))) {
         return true; /* for weirctl site lost */
+    }
+    if (is_judged(call) && is_store(stream) &&
+        (call->method == RPC_READ || call->method == RPC_RESOLVE)) {
+        char why[RIGHTS_TEXT_BYTES];
+        enum status status = decide_on_store(j, call, stream, false, why);
+        return status == STATUS_OK || reject(call, status, why);
     }
     const struct access_resource resource = access_stream(stream->name, stream->attributes);
     return allows(j, call, rule, &resource);
@@ -427,7 +485,12 @@ enum status judge_batches(const struct judge *j, const struct session_call *call
     }
     char source[NET_SOURCE_BYTES], why[RIGHTS_TEXT_BYTES];
     const struct access_caller caller = judge_caller(j, call, source);
-    const struct access_resource resource = access_stream(stream->name, stream->attributes);
+    struct access_resource resource = access_stream(stream->name, stream->attributes);
+    struct store_source of_store;
+    if (is_store(stream) && find_store_source(j, stream, &of_store)) {
+        resource = of_store.resource;
+        resource.stream = &of_store.with_store_keys;
+    }
     enum status status = access_status(access_decide_batches(&caller, &resource, batches, why));
     return status == STATUS_OK ? status : error_set(error, status, "%s", why);
 }
@@ -451,6 +514,9 @@ bool judge_reader(const struct judge *j, const struct session_call *call, uint64
     const struct route_stream *stream = route_stream(j->route, (uint32_t)(shard >> 32));
     if (stream == NULL) { /* deleted: the read ends by itself */
         return !is_in_doubt(j, call);
+    }
+    if (is_store(stream)) {
+        return decide_on_store(j, call, stream, true, why) == STATUS_OK;
     }
     const struct access_resource resource = access_stream(stream->name, stream->attributes);
     return decide(j, call, access_method(call->method).rule, &resource, true, why) == STATUS_OK;

@@ -71,7 +71,10 @@ void flows_add_counts(struct flows *all, struct flow *flow, Weir__FlowCounts *to
     totals->pending = facts->waiting;
     totals->is_pending_inexact = flow_waiting_is_inexact(facts);
     facts->counts = totals;
-    facts->is_rejecting = flow_totals_are_rejecting(totals, all->clock_ms);
+    bool has_stores = facts->kind != FLOW_KIND(SUBSCRIPTION) &&
+                      command_version_is_known(all->c, COMMAND_VERSION_9);
+    facts->is_rejecting =
+        has_stores ? facts->open_rejected > 0 : flow_totals_are_rejecting(totals, all->clock_ms);
     facts->has_wrong_table = totals->flaws != NULL;
     if (totals->given_up > 0) {
         uint64_t ago_ms = all->clock_ms - min_u64(all->clock_ms, totals->given_up_at_ms);

@@ -7,6 +7,7 @@
 #include "base/minmax.h"
 #include "base/stream_name.h"
 #include "controller/active/flows.h"
+#include "controller/active/rejected.h"
 #include "controller/context/definitions.h"
 #include "controller/state/db/flows.h"
 #include "lib/analytics/fence.h"
@@ -334,8 +335,10 @@ static void add_kind(struct flows *all, const char *kind, Weir__Flow__Kind flow_
         const struct settings *settings = settings_of(all, row);
         if (settings != NULL) {
             add(all, row, settings);
+            struct flow *flow = flow_track(&all->tracker, flow_kind, row->name, "");
+            rejected_add_to_flow(all, flow, row->id);
             flows_add_counts(
-                all, flow_track(&all->tracker, flow_kind, row->name, ""),
+                all, flow,
                 db_flow_counts(all->c->db, row->id, (ProtobufCBinaryData){0}, &all->arena));
         }
         all->tracker.is_incomplete |= settings == NULL;

@@ -5,6 +5,7 @@
 
 #include "base/cleanup.h"
 #include "base/hash.h"
+#include "base/rejected_stream.h"
 #include "base/results_stream.h"
 #include "base/stream_name.h"
 #include "controller/active/flows.h"
@@ -37,7 +38,8 @@ static struct key_user next_stream(struct controller *c, uint64_t after, struct 
     const Weir__StreamAttributes *a = watch_attributes(c->watch, row->id);
     /* A hidden stream keeps its key after its queues and topics have changed to another. */
     bool is_skipped = a == NULL || row->state == DB_STREAM_DELETING ||
-                      stream_is_hidden(row->name) || stream_is_of_results(row->name);
+                      stream_is_hidden(row->name) || stream_is_of_results(row->name) ||
+                      stream_is_of_rejected(row->name);
     return (struct key_user){after + 1, FLOW_ROLE_STREAM, row->name, is_skipped ? NULL : a->key_id,
                              row->id};
 }

@@ -150,7 +150,8 @@ void handle_flow_acknowledge(struct controller *c, struct session_call *call,
     IDMAP_FOR_EACH (node, &all->tracker.flows) {
         struct flow *flow = CONTAINER_OF(node, struct flow, node);
         const Weir__Flow *facts = &flow->facts;
-        if ((!flow_is_dropping(facts) && !facts->is_rejecting && !facts->has_wrong_table) ||
+        bool has_rejected = facts->is_rejecting && facts->open_rejected == 0; /* and kept nothing */
+        if ((!flow_is_dropping(facts) && !has_rejected && !facts->has_wrong_table) ||
             !id_is_under(flow->id, in->id) || command.n_acknowledged == FLOW_LISTED_MAX ||
             !flows_is_visible(c, call, facts)) {
             continue;

@@ -6,6 +6,7 @@
 #include "base/cleanup.h"
 #include "base/derived_stream.h"
 #include "base/minmax.h"
+#include "base/rejected_stream.h"
 #include "base/stream_name.h"
 #include "controller/active/flows.h"
 #include "controller/active/owners.h"
@@ -222,7 +223,7 @@ static void sum_up(struct controller *c)
         topic_archives_follow(c, &teams->archives);
     }
     for (size_t i = 0; teams->count > 0 && i < count; i++) {
-        if (streams[i]->state == DB_STREAM_DELETING) {
+        if (streams[i]->state == DB_STREAM_DELETING || stream_is_of_rejected(streams[i]->name)) {
             continue;
         }
         if (stream_is_ledger(streams[i]->name)) {

@@ -23,6 +23,7 @@
 #include "proto/schema/queue_rows.pb-c.h"
 #include "proto/schema/raft.pb-c.h"
 #include "proto/schema/registry.pb-c.h"
+#include "proto/schema/rejected.pb-c.h"
 #include "proto/schema/rights.pb-c.h"
 #include "proto/schema/risk.pb-c.h"
 #include "proto/schema/scram.pb-c.h"

@@ -29,6 +29,7 @@ enum {
     CONTROLLER_TABLES_BYTES = 256 << 20,
     CONTROLLER_TABLE_WRITES = 10000,
     CONTROLLER_TABLES_WRITES = 20000,
+    CONTROLLER_REJECTED_BYTES = 1 << 30,
     CONTROLLER_QUEUES_MAX = 250000,
     CONTROLLER_QUEUES_BYTES = 256 << 20,
 };
@@ -69,6 +70,7 @@ struct controller_options {
     } tables;                          /* 0: the defaults */
     uint32_t queues_max;               /* ditto */
     uint64_t queues_bytes;             /* of their rows; ditto */
+    uint64_t rejected_bytes;           /* of a store of rejected records; ditto */
     struct topic_options {
         uint32_t shards, retention_hours; /* of a new stream */
         uint32_t topics_max, subscriptions_max;

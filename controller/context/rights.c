@@ -5,13 +5,16 @@
 #include "base/arena.h"
 #include "base/array.h"
 #include "base/cleanup.h"
+#include "base/rejected_stream.h"
 #include "base/stream_name.h"
 #include "base/trace.h"
 #include "controller/context/definitions.h"
 #include "controller/context/engine.h"
 #include "controller/state/db/definition_tags.h"
+#include "controller/state/db/rejected.h"
 #include "controller/state/grant.h"
 #include "controller/state/keyring.h"
+#include "lib/access/native.h"
 #include "lib/iam/rights/key_row.h"
 #include "proto/route/image.h"
 #include "proto/schema/site_rules.h"
@@ -237,6 +240,29 @@ bool rights_probe(struct controller *c, const struct session_call *call, enum ac
     return access_probe(&caller, rule, &resource);
 }
 
+bool rights_rejected_source(const struct controller *c, uint32_t stream, uint64_t queue,
+                            struct arena *arena, struct access_resource *out,
+                            enum access_rule *out_rule)
+{
+    const char *name = db_rejected_source(c->db, stream, queue, arena);
+    if (name == NULL) {
+        return false;
+    }
+    *out = rights_resource(c, queue != 0 ? ARN_QUEUE : ARN_STREAM, name, arena);
+    *out_rule = access_rule_to_read(out);
+    return true;
+}
+
+bool rights_read_rejected(struct controller *c, const struct session_call *call, uint32_t stream,
+                          uint64_t queue)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    struct access_resource source;
+    enum access_rule rule;
+    return rights_rejected_source(c, stream, queue, &arena, &source, &rule) && !arena.failed &&
+           rights_probe(c, call, rule, source);
+}
+
 bool rights_see(struct controller *c, const struct session_call *call, const char *stream,
                 const Weir__StreamAttributes *attributes)
 {
@@ -247,9 +273,13 @@ bool rights_see(struct controller *c, const struct session_call *call, const cha
     if (call->caller.role != RPC_ROLE_USER) {
         return true;
     }
+    attributes = attributes != NULL ? attributes : rights_stream(c, stream).stream;
+    if (attributes != NULL && stream_is_of_rejected(stream)) {
+        return rights_read_rejected(c, call, attributes->rejected_of_stream,
+                                    attributes->rejected_of_queue);
+    }
     const struct access_caller caller = rights_caller_of(c, call, source);
-    return access_shows_stream(&caller, stream,
-                               attributes != NULL ? attributes : rights_stream(c, stream).stream);
+    return access_shows_stream(&caller, stream, attributes);
 }
 
 bool rights_see_application(struct controller *c, const struct session_call *call, const char *name)

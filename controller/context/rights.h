@@ -23,6 +23,13 @@ struct access_resource rights_user(struct controller *c, const char *name, struc
 struct access_resource rights_resource(const struct controller *c, enum arn_kind kind,
                                        const char *name, struct arena *arena);
 
+/* The source of a store of rejected records, and the rule by which it is read. False: it is deleted. */
+bool rights_rejected_source(const struct controller *c, uint32_t stream, uint64_t queue,
+                            struct arena *arena, struct access_resource *out,
+                            enum access_rule *out_rule);
+bool rights_read_rejected(struct controller *c, const struct session_call *call, uint32_t stream,
+                          uint64_t queue);
+
 /* Whether the caller would be allowed. Only users may not be. */
 bool rights_probe(struct controller *c, const struct session_call *call, enum access_rule rule,
                   struct access_resource resource);

@@ -3,10 +3,12 @@
 #include "controller/rpc/judge.h"
 
 #include "base/cleanup.h"
+#include "base/rejected_stream.h"
 #include "base/stream_name.h"
 #include "controller/active/active.h"
 #include "controller/core/lease/lease.h"
 #include "controller/rpc/judgment.h"
+#include "controller/state/db/rejected.h"
 #include "proto/schema/kafka_groups.h"
 #include "proto/schema/site_rules.h"
 
@@ -162,6 +164,30 @@ static bool judge_usage(struct judgment *j)
 
 /* ---- users ---- */
 
+/* The handler filters a list. */
+static bool judge_rejected(struct judgment *j, const Weir__RejectedControl *in)
+{
+    const Weir__RejectedStore *store = db_rejected_get(j->c->db, in->store, j->arena);
+    struct access_resource source;
+    enum access_rule read;
+    if (in->action == WEIR__REJECTED_CONTROL__ACTION__LIST) {
+        return judge_no_more(j, ACCESS_OWN);
+    }
+    if (store == NULL || !rights_rejected_source(j->c, store->source_stream, store->source_queue,
+                                                 j->arena, &source, &read)) {
+        return judge_reject(j, STATUS_NOT_FOUND, "there is no such store of rejected records");
+    }
+    if (in->action == WEIR__REJECTED_CONTROL__ACTION__GET) {
+        return judge_rule(j, read, source);
+    }
+    bool is_sql = store->kind == WEIR__FLOW__KIND__SQL;
+    return judge_rule(j, read, source) &&
+           judge_also(j,
+                      is_sql ? ACCESS_kinesisanalytics_UpdateApplication : ACCESS_weir_RunDelivery,
+                      rights_resource(j->c, is_sql ? ARN_SQL : ARN_DELIVERY, store->flow, j->arena),
+                      "It retries or dismisses rejected records");
+}
+
 static bool judge_request(struct judgment *j, const void *in)
 {
     switch ((unsigned)j->call->method) {
@@ -199,6 +225,8 @@ static bool judge_request(struct judgment *j, const void *in)
         return judge_queue_control(j, in);
     case RPC_TOPIC_CONTROL:
         return judge_topic_control(j, in);
+    case RPC_REJECTED_CONTROL:
+        return judge_rejected(j, in);
     case RPC_USAGE:
         return judge_usage(j);
     case RPC_RIGHTS_CONTROL:
@@ -302,7 +330,9 @@ static const char *guarded_name(const struct session_call *call, const void *in)
     case RPC_STREAM_CONTROL:
         return ((const Weir__StreamControl *)in)->name;
     case RPC_RESHARD:
-        return role == RPC_ROLE_ADMIN ? "" : ((const Weir__Reshard *)in)->name;
+        return role == RPC_ROLE_ADMIN && stream_is_of_topics(((const Weir__Reshard *)in)->name)
+                   ? ""
+                   : ((const Weir__Reshard *)in)->name;
     case RPC_LEASE_SYNC:
         return role == RPC_ROLE_WORKER ? "" : ((const Weir__LeaseSync *)in)->application;
     case RPC_LEASE_CHECKPOINT:
@@ -350,6 +380,11 @@ bool judge_call(struct controller *c, struct session_call *call, const ProtobufC
     if (stream_is_of_topics(name)) {
         session_reply_error(call, STATUS_DENIED, NULL, "%.128s belongs to the cluster's topics",
                             name);
+        return false;
+    }
+    if (stream_is_of_rejected(name) && call->method != RPC_DELETE_STREAM) {
+        session_reply_error(call, STATUS_DENIED, NULL,
+                            "%.128s is a name for the cluster's stores of rejected records", name);
         return false;
     }
     if (call->caller.role == RPC_ROLE_ADMIN) {

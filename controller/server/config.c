@@ -96,6 +96,8 @@ static const struct config_key keys[] = {
     KEY("queues-max", CONFIG_U32, queues_max, "250000", "maximum number of queues"),
     KEY("queues-bytes", CONFIG_BYTES, queues_bytes, "256MiB",
         "maximum total size of the attributes, policies and tags of all queues"),
+    KEY("rejected-bytes", CONFIG_BYTES, rejected_bytes, "1GiB",
+        "maximum size of the rejected records that a flow keeps of one source"),
     KEY("topics-max", CONFIG_U32, topics_max, "100000", "maximum number of topics"),
     KEY("subscriptions-max", CONFIG_U32, subscriptions_max, "12500000",
         "maximum number of subscriptions of all topics"),

@@ -232,6 +232,7 @@ static struct controller_options controller_options_of(struct server *server)
         .tables = table_limits_of(config),
         .queues_max = config->queues_max,
         .queues_bytes = config->queues_bytes,
+        .rejected_bytes = config->rejected_bytes,
         .topics = topic_options_of(config),
         .kafka = kafka_options_of(config),
         .metrics_listen = config->metrics_listen,

@@ -32,7 +32,7 @@ struct server_config {
     uint32_t history_divisor;
     uint64_t replace_after_ms;
     uint32_t moves_at_once;
-    uint64_t tables_bytes, queues_bytes;
+    uint64_t tables_bytes, queues_bytes, rejected_bytes;
     uint32_t queues_max, topics_max, subscriptions_max, topic_shards;
     uint64_t topics_bytes, topic_retention_ms;
     char *public_url;

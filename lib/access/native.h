@@ -24,6 +24,12 @@ struct access_method access_method(enum rpc_method method);
 /* Native clients use both kinds of queues alike. For one over a stream this turns a rule of SQS into
  * its counterpart. All else stays. */
 enum access_rule access_queue_rule(enum access_rule rule, const struct access_resource *queue);
+/* By which the records of a stream or the messages of a queue are read, also the rejected ones. */
+static inline enum access_rule access_rule_to_read(const struct access_resource *source)
+{
+    return source->kind == ARN_STREAM ? ACCESS_kinesis_GetRecords
+                                      : access_queue_rule(ACCESS_sqs_ReceiveMessage, source);
+}
 /* For the request of QUEUE_SEND, _RECEIVE, _SETTLE, _LOOK or _ORDER. Else ACCESS_NO_RULE. */
 enum access_rule access_queue_call_rule(const ProtobufCMessage *request,
                                         const struct access_resource *queue);

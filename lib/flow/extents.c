@@ -41,15 +41,13 @@ size_t ids_list(uint64_t first, const uint8_t *bits, uint64_t *out)
     return count;
 }
 
-void ids_intersect(const Weir__RejectedIds *of, const Weir__RejectedIds *other,
-                   uint8_t out[EXTENT_BITS_BYTES])
+void ids_add_common(const Weir__RejectedIds *of, const Weir__RejectedIds *other, uint8_t *bits)
 {
-    memset(out, 0, EXTENT_BITS_BYTES);
     uint64_t end = min_u64(of->first, other->first) + EXTENT_IDS;
     for (uint64_t id = max_u64(of->first, other->first); id < end; id++) {
         if (has_bit(of->bits.data, id - of->first) &&
             has_bit(other->bits.data, id - other->first)) {
-            set_bit(out, id - of->first);
+            set_bit(bits, id - of->first);
         }
     }
 }
@@ -152,6 +150,15 @@ Weir__RejectedExtent **extents_pack(const struct extent_record *records, size_t 
         }
     }
     return all;
+}
+
+Weir__RejectedExtent *extent_copy_ids(const Weir__RejectedExtent *extent, struct arena *arena)
+{
+    Weir__RejectedExtent *copy = extent_new(extent->open->first, arena);
+    if (!arena->failed) {
+        memcpy(copy->open->bits.data, extent->open->bits.data, EXTENT_BITS_BYTES);
+    }
+    return copy;
 }
 
 bool extent_merge(Weir__RejectedExtent *into, const Weir__RejectedExtent *added,

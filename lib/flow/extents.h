@@ -13,15 +13,16 @@ enum {
     EXTENT_MS = 3600 * 1000, /* it takes records for so long */
 };
 
+enum { REJECTED_CLAIM_MS = 30 * 1000, RETRY_NOTE_BYTES_MAX = 4096 }; /* of a retry */
+
 /* ---- sets of ids; `bits` has EXTENT_BITS_BYTES ---- */
 
 bool ids_are_valid(const Weir__RejectedIds *ids);
 uint32_t ids_count(const uint8_t *bits);
 /* Writes those of `bits` in rising order, and returns how many they are. */
 size_t ids_list(uint64_t first, const uint8_t *bits, uint64_t *out);
-/* Those of `of` that are also in `other`, as bits from of->first. */
-void ids_intersect(const Weir__RejectedIds *of, const Weir__RejectedIds *other,
-                   uint8_t out[EXTENT_BITS_BYTES]);
+/* Adds those of `of` that are also in `other` to `bits`, which count from of->first. */
+void ids_add_common(const Weir__RejectedIds *of, const Weir__RejectedIds *other, uint8_t *bits);
 /* Of ids that rise. */
 Weir__RejectedIds **ids_pack(const uint64_t *ids, size_t count, struct arena *arena,
                              size_t *out_count);
@@ -38,6 +39,9 @@ struct extent_record {
 /* Of records whose ids rise. They have no times. */
 Weir__RejectedExtent **extents_pack(const struct extent_record *records, size_t count,
                                     struct arena *arena, size_t *out_count);
+
+/* One that has only the open ids. */
+Weir__RejectedExtent *extent_copy_ids(const Weir__RejectedExtent *extent, struct arena *arena);
 
 /* Adds the records of `added`, which have one time, unless they do not fit. */
 bool extent_merge(Weir__RejectedExtent *into, const Weir__RejectedExtent *added,

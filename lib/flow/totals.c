@@ -3,11 +3,6 @@
 #include "base/minmax.h"
 
 enum {
-    /* A period has at least both, so that a trickle is judged too. */
-    PERIOD_MS = 30 * 1000,
-    PERIOD_RECORDS = 50,
-    REJECTED_MIN = 5,
-    REJECTED_ONE_IN = 10,
     LOSS_JITTER_MS = 10 * 1000, /* a loss is reported by its age, so its time varies */
 };
 
@@ -27,11 +22,6 @@ static void add_to_totals(Weir__FlowCounts *totals, const Weir__FlowIncrement *i
                           uint64_t now_ms)
 {
     uint64_t failures = increment->rejected + increment->errors;
-    if (now_ms >= totals->period_at_ms + PERIOD_MS && totals->period_records >= PERIOD_RECORDS) {
-        totals->earlier_records = totals->period_records;
-        totals->earlier_rejected = totals->period_rejected;
-        totals->period_records = totals->period_rejected = 0;
-    }
     totals->period_at_ms = totals->period_records == 0 ? now_ms : totals->period_at_ms;
     totals->period_records += increment->delivered + increment->rejected + increment->given_up;
     totals->period_rejected += failures;
@@ -69,17 +59,10 @@ void flow_totals_add(Weir__FlowCounts *totals, const Weir__FlowIncrement *increm
     add_to_totals(totals, &rise, now_ms);
 }
 
-static bool is_much(uint64_t rejected, uint64_t records)
-{
-    return rejected >= REJECTED_MIN && rejected * REJECTED_ONE_IN >= records;
-}
-
 bool flow_totals_are_rejecting(const Weir__FlowCounts *totals, uint64_t now_ms)
 {
-    bool has_rejected_all = totals->delivered == 0 && totals->period_rejected > 0;
     return now_ms < totals->rejected_at_ms + FLOW_REMEMBERED_MS &&
-           (has_rejected_all || is_much(totals->period_rejected, totals->period_records) ||
-            is_much(totals->earlier_rejected, totals->earlier_records));
+           totals->period_rejected + totals->earlier_rejected > 0;
 }
 
 void flow_totals_acknowledge(Weir__FlowCounts *totals)

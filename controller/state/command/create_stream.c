@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/cleanup.h"
+#include "base/rejected_stream.h"
 #include "base/results_stream.h"
 #include "base/stream_name.h"
 #include "controller/state/command/archive.h"
@@ -93,7 +94,7 @@ static void count_creating(const struct db_stream *stream, void *context)
 
 static void count_creating_but_results(const struct db_stream *stream, void *context)
 {
-    if (!stream_is_of_results(stream->name)) {
+    if (!stream_is_of_results(stream->name) && !stream_is_of_rejected(stream->name)) {
         count_creating(stream, context);
     }
 }

@@ -172,6 +172,39 @@ static void attributes_store(struct db *db, uint32_t stream, const Weir__StreamA
     db_attributes_put(db, stream, a);
 }
 
+void encryption_follow_source(struct db *db, const struct db_stream *stream,
+                              const Weir__CmdRejected__Prepare *source, struct db_result *result)
+{
+    AUTO(attributes_free) Weir__StreamAttributes *a = db_attributes_get(db, stream->id);
+    Weir__StreamControl__Encryption in = WEIR__STREAM_CONTROL__ENCRYPTION__INIT;
+    in.encrypt = source->key[0] != '\0';
+    in.key_id = in.ring_key = source->key;
+    in.ring_version = source->key_version;
+    in.data_key = source->data_key;
+    Weir__StreamControl change = WEIR__STREAM_CONTROL__INIT;
+    change.encryption = &in;
+    struct control c = {.db = db,
+                        .in = &change,
+                        .result = result,
+                        .now_ms = db_meta(db)->time_ms,
+                        .stream = *stream,
+                        .attributes = a};
+    AUTO(ring_key_free) Weir__RingKey *key = in.encrypt ? ring_find(db, source->key) : NULL;
+    if (a == NULL) {
+        result->status = STATUS_NO_MEMORY;
+    } else if (stream->state == DB_STREAM_ACTIVE && (!in.encrypt || key_is_good(&c, key)) &&
+               keep_key_name(&c) && (!in.encrypt || take_data_key(&c, key)) &&
+               (text_set(&a->key_id, in.encrypt ? source->key_name : "") ||
+                control_no_memory(&c))) {
+        a->encrypted = in.encrypt;
+        (void)control_begin_update(&c);
+        attributes_store(db, stream->id, a, result);
+        if (result->status == STATUS_OK) {
+            db_stream_put(db, &c.stream);
+        }
+    }
+}
+
 void command_data_key(struct db *db, const Weir__Command *command, struct db_result *result)
 {
     const Weir__CmdDataKey *in = command->data_key;

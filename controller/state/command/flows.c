@@ -12,9 +12,31 @@
 #include "lib/flow/totals.h"
 #include "proto/schema/command_version.h"
 
+/* ---- before version 9, rows must come out as at a controller of 1.3 ---- */
+
+static void begin_period_if_due(Weir__FlowCounts *totals, uint64_t now_ms)
+{
+    if (now_ms >= totals->period_at_ms + 30000 && totals->period_records >= 50) {
+        totals->earlier_records = totals->period_records;
+        totals->earlier_rejected = totals->period_rejected;
+        totals->period_records = totals->period_rejected = 0;
+    }
+}
+
+static bool has_rejected_a_tenth(const Weir__FlowCounts *t)
+{
+    return (t->delivered == 0 && t->period_rejected > 0) ||
+           (t->period_rejected >= 5 && t->period_rejected * 10 >= t->period_records) ||
+           (t->earlier_rejected >= 5 && t->earlier_rejected * 10 >= t->earlier_records);
+}
+
+/* ---- counts ---- */
+
 static void put_flow_totals(struct db *db, const Weir__FlowCounts *totals)
 {
-    bool is_rejecting = flow_totals_are_rejecting(totals, db_meta(db)->time_ms);
+    bool is_rejecting =
+        flow_totals_are_rejecting(totals, db_meta(db)->time_ms) &&
+        (has_rejected_a_tenth(totals) || command_has_reached(db, COMMAND_VERSION_9));
     db_flow_counts_put(db, totals,
                        max_u64(is_rejecting ? totals->rejected_at_ms : 0, totals->given_up_at_ms));
 }
@@ -86,6 +108,9 @@ static void add_increment(struct db *db, const Weir__FlowIncrement *in, const We
                 flaws.sibling[0] = flaws.outdated[0] = '\0';
             }
             totals->flaws = flow_flaws_message(&flaws, &message);
+        }
+        if (!command_has_reached(db, COMMAND_VERSION_9)) {
+            begin_period_if_due(totals, db_meta(db)->time_ms);
         }
         flow_totals_add(totals, in, db_meta(db)->time_ms);
         put_flow_totals(db, totals);

@@ -50,6 +50,7 @@
     X(lease_checkpoint, LEASE_CHECKPOINT)     \
     X(app_control, APP_CONTROL)               \
     X(definition, DEFINITION)                 \
+    X(rejected, REJECTED)                     \
     X(flows, FLOWS)                           \
     X(usage, USAGE)                           \
     X(kafka_groups, KAFKA_GROUPS)             \

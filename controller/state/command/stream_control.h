@@ -54,6 +54,9 @@ Weir__Consumer *control_consumer(struct control *c, const char *name);
 
 /* encryption.c: ditto */
 bool control_encryption(struct control *c);
+/* Gives a store of rejected records the key of its source, or none, and stores the rows. */
+void encryption_follow_source(struct db *db, const struct db_stream *stream,
+                              const Weir__CmdRejected__Prepare *source, struct db_result *result);
 
 /* account.c: these store and answer. */
 void control_account(struct control *c);

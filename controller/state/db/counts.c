@@ -5,6 +5,7 @@
 
 #include "base/array.h"
 #include "base/minmax.h"
+#include "base/rejected_stream.h"
 #include "base/results_stream.h"
 #include "controller/state/db/internal.h"
 #include "proto/schema/command_version.h"
@@ -103,6 +104,10 @@ uint64_t db_shards_in_quota(struct db *db, uint32_t command_version)
     uint64_t open = db_shards_open(db);
     if (command_version < COMMAND_VERSION_6) {
         return open;
+    }
+    if (command_version >= COMMAND_VERSION_9) {
+        const char *stores = REJECTED_STREAM_PREFIX;
+        open -= min_u64(open, DB_NUMBER(db, DB_STREAMS_NAMED, stores, DB_STREAM_DELETING));
     }
     return open - min_u64(open, DB_NUMBER(db, DB_STREAMS_NAMED, prefix, DB_STREAM_DELETING));
 }

@@ -78,6 +78,14 @@ bool db_flow_owner_kind(struct db *db, uint64_t owner, char out[DB_FLOW_KIND_BYT
     return exists;
 }
 
+bool db_flow_owner_name(struct db *db, uint64_t owner, char out[DB_FLOW_NAME_BYTES])
+{
+    char name[DB_FLOW_NAME_BYTES] = "";
+    bool exists = DB_ONE(db, DB_USE(db, DB_DEFINITION_NAME, owner), name);
+    memcpy(out, name, sizeof(name));
+    return exists;
+}
+
 void db_flow_forget_definition(struct db *db, uint64_t id)
 {
     DB_RUN(db, DB_FLOW_FORGET_DEFINITION, id);

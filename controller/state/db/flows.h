@@ -7,7 +7,7 @@
 
 struct db;
 
-enum { DB_FLOW_ROWS_MAX = 1000, DB_FLOW_KIND_BYTES = 33 };
+enum { DB_FLOW_ROWS_MAX = 1000, DB_FLOW_KIND_BYTES = 33, DB_FLOW_NAME_BYTES = 129 };
 
 struct db_flow_rows {
     void *row[DB_FLOW_ROWS_MAX];
@@ -16,6 +16,7 @@ struct db_flow_rows {
 
 /* The kind of the definition with this id. False: there is none. */
 bool db_flow_owner_kind(struct db *db, uint64_t owner, char out[DB_FLOW_KIND_BYTES]);
+bool db_flow_owner_name(struct db *db, uint64_t owner, char out[DB_FLOW_NAME_BYTES]);
 void db_flow_forget_definition(struct db *db, uint64_t id);
 /* Does nothing while the subscription has another version. */
 void db_flow_forget_subscription(struct db *db, uint64_t topic, struct bytes id);

@@ -5,9 +5,11 @@
 #include "base/cleanup.h"
 #include "base/derived_stream.h"
 #include "base/json_tree.h"
+#include "base/rejected_stream.h"
 #include "base/stream_name.h"
 #include "controller/state/db/definition_tags.h"
 #include "controller/state/db/internal.h"
+#include "controller/state/db/rejected.h"
 #include "controller/state/db/topics.h"
 #include "controller/state/db/usage.h"
 
@@ -197,6 +199,15 @@ static struct owner owner_of_delivery(const struct owner_search *s, const char *
 
 /* ---- all ---- */
 
+static struct owner owner_of_rejected(const struct owner_search *s, const char *id)
+{
+    const Weir__RejectedStore *store =
+        db_rejected_get(s->db, (uint32_t)strtoul(id, NULL, 10), s->arena);
+    return store == NULL                          ? cluster_as_owner
+           : store->kind == WEIR__FLOW__KIND__SQL ? named_owner(s, ARN_SQL, store->flow)
+                                                  : owner_of_delivery(s, store->flow);
+}
+
 static struct owner owner_of_any_stream(const struct owner_search *s, const char *name)
 {
     if (!stream_is_internal(name)) {
@@ -204,6 +215,9 @@ static struct owner owner_of_any_stream(const struct owner_search *s, const char
     }
     if (stream_is_of_topics(name)) {
         return owner_of_topic_stream(s, name_after(TOPICS_NAME_PREFIX, name));
+    }
+    if (stream_is_of_rejected(name)) {
+        return owner_of_rejected(s, name_after(REJECTED_STREAM_PREFIX, name));
     }
     if (stream_is_of_results(name)) {
         const char *delivery = definition_with_id(s, name_after(RESULTS_STREAM_PREFIX, name));

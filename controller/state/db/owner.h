@@ -8,6 +8,7 @@
  *   a mapping or a channel                    its source, unless its own name or tags choose a team
  *   SQL's snapshots, exchanges and tables     their application
  *   the stored results of a function          their delivery
+ *   a store of rejected records               its delivery or SQL application
  *   the stream of a single topic              that topic
  *   the application of a delivery or topic    that delivery or topic
  *

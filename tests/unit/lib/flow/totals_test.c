@@ -14,28 +14,19 @@ static bool rejects_after(Weir__FlowCounts *totals, uint64_t minute, uint64_t de
     return flow_totals_are_rejecting(totals, minute * MINUTE_MS);
 }
 
-TEST(a_good_past_hides_no_rejections_and_good_input_ends_them)
+TEST(one_rejection_is_a_finding_for_a_day_or_until_acknowledged)
 {
     Weir__FlowCounts totals = WEIR__FLOW_COUNTS__INIT;
-    assert_false(rejects_after(&totals, 1, 1000000, 1000));
-    assert_true(rejects_after(&totals, 2, 5, 918));
-    assert_true(rejects_after(&totals, 3, 100, 0));
-    assert_false(rejects_after(&totals, 4, 100, 0));
-}
-
-TEST(a_trickle_of_rejections_is_a_finding_for_a_day_or_until_acknowledged)
-{
-    Weir__FlowCounts totals = WEIR__FLOW_COUNTS__INIT;
-    assert_true(rejects_after(&(Weir__FlowCounts)WEIR__FLOW_COUNTS__INIT, 1, 0, 1));
-    assert_false(rejects_after(&totals, 1, 1, 0));
-    for (uint64_t hour = 1; hour <= 5; hour++) {
-        assert_int_equal(rejects_after(&totals, hour * 60, 0, 1), hour == 5);
-    }
+    assert_false(rejects_after(&totals, 1, 1000000, 0));
+    assert_true(rejects_after(&totals, 2, 1000000, 1));
+    assert_true(rejects_after(&totals, 3, 1000000, 0));
+    assert_true(rejects_after(&totals, 4, 1000000, 0));
     assert_true(flow_totals_are_rejecting(&totals, totals.rejected_at_ms + FLOW_REMEMBERED_MS - 1));
     assert_false(flow_totals_are_rejecting(&totals, totals.rejected_at_ms + FLOW_REMEMBERED_MS));
     flow_totals_acknowledge(&totals);
-    assert_false(rejects_after(&totals, 301, 0, 1));
-    assert_int_equal(totals.rejected, 6);
+    assert_false(rejects_after(&totals, 5, 1, 0));
+    assert_true(rejects_after(&totals, 6, 0, 1));
+    assert_int_equal(totals.rejected, 2);
 }
 
 TEST(more_errors_than_records_still_balance)

@@ -1,0 +1,7 @@
+/* The stores of rejected records, for other duties. The loop's thread only. */
+#pragma once
+
+#include "controller/active/flows.h"
+
+/* Adds what the stores of a definition hold and have lost to its flow, which may be NULL. */
+void rejected_add_to_flow(struct flows *all, struct flow *flow, uint64_t definition);
