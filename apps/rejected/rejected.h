@@ -77,7 +77,8 @@ struct rejected_filter {
 };
 
 /* The stores of which the caller may describe the flow or read the source, in (*out)->stores. A store
- * may have no open record, and outlives its flow. */
+ * may have no open record, and outlives its flow. A filter by source needs the permission to read, and
+ * one by flow that to describe. */
 WEIR_NODISCARD enum weir_status rejected_list(struct weir_client *client,
                                               const struct rejected_filter *filter,
                                               uint32_t timeout_ms, struct arena *arena,

@@ -8,6 +8,7 @@
 #include "controller/active/usage.h"
 #include "controller/state/db/flows.h"
 #include "lib/flow/totals.h"
+#include "proto/schema/command_version.h"
 #include "proto/schema/flow_history.h"
 
 enum { INCREMENT_BITS = 40 /* so that no sum overflows */, HISTORY_PERIODS_MAX = 24 * 60 + 1 };

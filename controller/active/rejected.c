@@ -7,7 +7,6 @@
 #include "controller/context/rights.h"
 #include "controller/state/command/rejected.h"
 #include "controller/state/db/flows.h"
-#include "controller/state/db/queues.h"
 #include "controller/state/db/rejected.h"
 #include "lib/flow/extents.h"
 #include "lib/flow/totals.h"
@@ -53,6 +52,36 @@ static void on_store_changed(struct controller *c, struct session_call *call, st
 {
     (void)c;
     reply_result(call, body, &weir__rejected_reply__descriptor);
+}
+
+struct rejected_source {
+    uint32_t stream;
+    uint64_t queue;
+    const Weir__StreamAttributes *attributes; /* of the stream that has its records */
+    uint64_t retention_ms;                    /* 0: it depends on a size */
+};
+
+/* False: the call was answered. */
+static bool find_source(struct controller *c, struct session_call *call, const char *name,
+                        bool is_queue, struct arena *arena, struct rejected_source *out)
+{
+    const Weir__QueueRow *queue = is_queue ? db_queue_find(c->db, 0, name, arena) : NULL;
+    const struct db_stream *stream = is_queue ? watch_stream(c->watch, access_queue_stream(queue))
+                                              : watch_stream_find(c->watch, name);
+    if (stream == NULL || stream->state == DB_STREAM_DELETING) {
+        session_reply_error(call, STATUS_NOT_FOUND, NULL, "there is no %s %.200s",
+                            is_queue ? "queue" : "stream", name);
+        return false;
+    }
+    const Weir__StreamAttributes *attributes = watch_attributes(c->watch, stream->id);
+    *out = (struct rejected_source){
+        .stream = queue == NULL ? stream->id : 0,
+        .queue = queue == NULL ? 0 : queue->id,
+        .attributes = attributes,
+        .retention_ms = queue != NULL && queue->stream == 0 ? queue->settings->retention_s * 1000ULL
+                        : attributes->retention_mib != 0    ? 0
+                                                            : stream->retention_hours * 3600000ULL};
+    return true;
 }
 
 /* ---- REJECTED_CONTROL ---- */
@@ -107,6 +136,10 @@ static void reply_stores(struct controller *c, struct session_call *call,
     AUTO(arena_release) struct arena arena = {0};
     Weir__RejectedReply reply = WEIR__REJECTED_REPLY__INIT;
     Weir__RejectedStore *store = NULL;
+    struct rejected_source source;
+    if (in->source[0] != '\0' && !find_source(c, call, in->source, in->is_queue, &arena, &source)) {
+        return;
+    }
     if (in->action == WEIR__REJECTED_CONTROL__ACTION__LIST) {
         list_stores(c, call, in, &arena, &reply);
     } else if ((store = db_rejected_get(c->db, in->store, &arena)) != NULL &&
@@ -158,34 +191,6 @@ void handle_rejected_control(struct controller *c, struct session_call *call,
 }
 
 /* ---- PREPARE ---- */
-
-struct rejected_source {
-    uint32_t stream;
-    uint64_t queue;
-    const Weir__StreamAttributes *attributes; /* of the stream that has its records */
-    uint64_t retention_ms;                    /* 0: it depends on a size */
-};
-
-static bool find_source(struct controller *c, const Weir__RejectedWork *in, struct arena *arena,
-                        struct rejected_source *out)
-{
-    const Weir__QueueRow *queue = in->is_queue ? db_queue_find(c->db, 0, in->source, arena) : NULL;
-    const struct db_stream *stream = in->is_queue
-                                         ? watch_stream(c->watch, access_queue_stream(queue))
-                                         : watch_stream_find(c->watch, in->source);
-    if (stream == NULL || stream->state == DB_STREAM_DELETING) {
-        return false;
-    }
-    const Weir__StreamAttributes *attributes = watch_attributes(c->watch, stream->id);
-    *out = (struct rejected_source){
-        .stream = queue == NULL ? stream->id : 0,
-        .queue = queue == NULL ? 0 : queue->id,
-        .attributes = attributes,
-        .retention_ms = queue != NULL && queue->stream == 0 ? queue->settings->retention_s * 1000ULL
-                        : attributes->retention_mib != 0    ? 0
-                                                            : stream->retention_hours * 3600000ULL};
-    return true;
-}
 
 /* The id of the key of new records; "": there is none. */
 static char *key_id_of(const Weir__StreamAttributes *a)
@@ -248,9 +253,7 @@ static void handle_prepare(struct controller *c, struct session_call *call,
 {
     AUTO(arena_release) struct arena arena = {0};
     struct rejected_source source;
-    if (!find_source(c, in, &arena, &source)) {
-        session_reply_error(call, STATUS_NOT_FOUND, NULL, "there is no %s %.200s",
-                            in->is_queue ? "queue" : "stream", in->source);
+    if (!find_source(c, call, in->source, in->is_queue, &arena, &source)) {
         return;
     }
     Weir__RejectedStore *store =

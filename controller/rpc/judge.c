@@ -164,14 +164,32 @@ static bool judge_usage(struct judgment *j)
 
 /* ---- users ---- */
 
-/* The handler filters a list. */
+/* The handler filters a list. But to a question about one source or flow, an empty list would be a
+ * wrong answer. */
+static bool judge_rejected_list(struct judgment *j, const Weir__RejectedControl *in)
+{
+    if (in->source[0] != '\0') {
+        const struct access_resource source =
+            rights_resource(j->c, in->is_queue ? ARN_QUEUE : ARN_STREAM, in->source, j->arena);
+        return judge_rule(j, access_rule_to_read(&source), source);
+    }
+    if (in->flow[0] == '\0') {
+        return judge_no_more(j, ACCESS_OWN);
+    }
+    bool is_sql = in->kind == WEIR__FLOW__KIND__SQL;
+    return judge_rule(j,
+                      is_sql ? ACCESS_kinesisanalytics_DescribeApplication
+                             : ACCESS_firehose_DescribeDeliveryStream,
+                      rights_resource(j->c, is_sql ? ARN_SQL : ARN_DELIVERY, in->flow, j->arena));
+}
+
 static bool judge_rejected(struct judgment *j, const Weir__RejectedControl *in)
 {
     const Weir__RejectedStore *store = db_rejected_get(j->c->db, in->store, j->arena);
     struct access_resource source;
     enum access_rule read;
     if (in->action == WEIR__REJECTED_CONTROL__ACTION__LIST) {
-        return judge_no_more(j, ACCESS_OWN);
+        return judge_rejected_list(j, in);
     }
     if (store == NULL || !rights_rejected_source(j->c, store->source_stream, store->source_queue,
                                                  j->arena, &source, &read)) {

@@ -23,7 +23,7 @@ bool flow_increment_is_empty(const Weir__FlowIncrement *increment);
 /* `totals` borrows the increment's reason. */
 void flow_totals_add(Weir__FlowCounts *totals, const Weir__FlowIncrement *increment,
                      uint64_t now_ms);
-/* Whether it has rejected much of its latest input. */
+/* Whether it has rejected any record since the last acknowledgement, and within a day. */
 bool flow_totals_are_rejecting(const Weir__FlowCounts *totals, uint64_t now_ms);
 void flow_totals_acknowledge(Weir__FlowCounts *totals);
 /* Unknown for NULL, or without an owner. */
