@@ -1,7 +1,6 @@
 # weir-delivery: streams into folders and object stores. Everything but its server is a library of its own, and tested
 # alone.
 weir_require(CURL libcurl>=7.85)
-weir_require(ISAL libisal>=2.30)
 weir_require(SNAPPY snappy>=1.1)
 weir_require(PQ libpq)
 # libjq 1.6 has no module for pkg-config.

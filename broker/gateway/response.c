@@ -1,4 +1,5 @@
 /* Responses and errors, in the protocol of their request. */
+#include <isa-l/crc.h>
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -10,7 +11,6 @@
 #include "base/trace.h"
 #include "broker/gateway/private.h"
 #include "lib/aws/body.h"
-#include "lib/aws/crc32.h"
 
 enum {
     HEADERS_MAX = 11,
@@ -91,7 +91,7 @@ static void send_response(struct gateway_request *r, uint16_t status, struct hea
                           const struct aws_fault *fault, struct buf *body)
 {
     if (r->entry->service->has_checksum) {
-        (void)snprintf(head->checksum, sizeof(head->checksum), "%u", aws_crc32(buf_bytes(body)));
+        (void)snprintf(head->checksum, sizeof(head->checksum), "%u", crc32_gzip_refl(0, body->data, body->size));
         add(head, "x-amz-crc32", head->checksum);
     }
     metrics_count_response(r, status);

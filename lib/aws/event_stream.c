@@ -1,7 +1,8 @@
 #include "lib/aws/event_stream.h"
 
+#include <isa-l/crc.h>
+
 #include "lib/aws/api.h"
-#include "lib/aws/crc32.h"
 
 enum {
     PRELUDE_BYTES = 12, /* both lengths and their CRC */
@@ -29,7 +30,7 @@ static uint32_t get_big_u32(const uint8_t *at)
 
 static uint32_t crc(const uint8_t *data, size_t size)
 {
-    return aws_crc32(bytes_of(data, size));
+    return crc32_gzip_refl(0, data, size);
 }
 
 /* Fills in the total length and both CRCs of a message of `size` bytes. */

@@ -24,6 +24,7 @@ endif()
 
 weir_require(SQLITE sqlite3>=3.40)
 weir_require(URING liburing>=2.3)
+weir_require(ISAL libisal>=2.30)
 
 # 0.15, in Debian 12's main suite, commits entries of an earlier term by counting replicas (the Raft
 # paper's section 5.4.2 forbids it): acknowledged metadata could be lost. docs/decisions/0001.
