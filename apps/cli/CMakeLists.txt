@@ -1,4 +1,4 @@
-weir_library(client_cli SOURCES common/args.c data/lines.c common/table.c common/text.c LINK base record status_text)
+weir_library(client_cli SOURCES common/args.c data/lines.c common/print.c common/table.c common/text.c LINK base record status_text)
 weir_library(client_upgrade SOURCES cluster/upgrade.c LINK weir_headers)
 
 weir_library(client_multilang SOURCES data/multilang.c LINK client_cli weir_client)
@@ -39,6 +39,10 @@ weir_library(client_program
             topic/bulk.c topic/call.c topic/manage.c topic/publish.c cluster/space.c
     LINK access archive aws oidc ${CMAKE_DL_LIBS} lib_kafka_topic status cli_dev iam iam_rights client_cli client_multilang client_upgrade weir_client
          analytics_live analytics_definition analytics_configuration analytics_prepare analytics_stated analytics_tables delivery_spec record_details record_search registry topics usage_prices)
+# No file of a command can print users' text raw by leaving out a header.
+foreach(target IN ITEMS client_cli cli_dev client_program)
+    target_compile_options(${target} PRIVATE -include apps/cli/common/print.h)
+endforeach()
 # login/https.c loads libcurl when it needs it.
 target_include_directories(client_program SYSTEM PRIVATE ${CURL_INCLUDE_DIRS})
 target_compile_definitions(client_program PRIVATE WEIR_VERSION="${PROJECT_VERSION}")

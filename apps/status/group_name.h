@@ -5,7 +5,7 @@
 
 enum { GROUP_LABEL_BYTES = 129, GROUP_OPERAND_BYTES = 280 };
 
-/* For a sentence: with '?' for control characters, and with "..." for the end of a long one. */
+/* For a sentence: with "..." for the end of a long one. */
 void group_label(const char *name, char out[GROUP_LABEL_BYTES]);
 
 /* For a command that a person copies into a shell, after its options: quoted if needed, and "GROUP"

@@ -91,7 +91,8 @@ static void send_response(struct gateway_request *r, uint16_t status, struct hea
                           const struct aws_fault *fault, struct buf *body)
 {
     if (r->entry->service->has_checksum) {
-        (void)snprintf(head->checksum, sizeof(head->checksum), "%u", crc32_gzip_refl(0, body->data, body->size));
+        (void)snprintf(head->checksum, sizeof(head->checksum), "%u",
+                       crc32_gzip_refl(0, body->data, body->size));
         add(head, "x-amz-crc32", head->checksum);
     }
     metrics_count_response(r, status);

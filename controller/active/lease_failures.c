@@ -47,9 +47,7 @@ void lease_failures_note(const struct controller *c, uint64_t application,
         struct bytes text = bytes_of_string(from->error);
         text.size = utf8_valid(text);
         text = utf8_cut(text, sizeof(to->error) - 1);
-        for (size_t k = 0; k < text.size; k++) {
-            to->error[k] = (char)(text.data[k] < ' ' || text.data[k] == 0x7f ? ' ' : text.data[k]);
-        }
+        memcpy(to->error, text.data, text.size);
         to->message.shard = from->shard;
         to->message.first = &to->first;
         to->message.end = &to->end;

@@ -15,9 +15,7 @@ const char *flow_outcome_name(enum flow_outcome outcome)
 void flow_reason_copy(char out[FLOW_REASON_BYTES], const char *reason)
 {
     struct bytes cut = utf8_cut(bytes_of_string(reason), FLOW_REASON_BYTES - 1);
-    for (size_t i = 0; i < cut.size; i++) {
-        out[i] = (char)(cut.data[i] < ' ' ? ' ' : cut.data[i]);
-    }
+    memmove(out, cut.data, cut.size);
     out[cut.size] = '\0';
 }
 

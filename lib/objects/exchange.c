@@ -269,10 +269,8 @@ enum status exchange_refused(const struct exchange *x, const struct target *targ
 {
     char shown[SHOWN_MAX + 1];
     size_t length = x->answer.size < SHOWN_MAX ? x->answer.size : SHOWN_MAX;
-    for (size_t i = 0; i < length; i++) {
-        shown[i] = x->answer.data[i] < 0x20 ? ' ' : (char)x->answer.data[i];
-    }
-    shown[length] = '\0';
+    (void)snprintf(shown, sizeof(shown), "%.*s", (int)length,
+                   length > 0 ? (const char *)x->answer.data : "");
     if (x->code >= 300 && x->code < 400) {
         return error_set(
             error, STATUS_INVALID,

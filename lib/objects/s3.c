@@ -143,13 +143,11 @@ static enum status write_headers(struct request *r)
 
 /* ---- the answer ---- */
 
-/* A field of an error response, as one line for a message. */
+/* A field of an error response, for a message. */
 static void take_element(const struct request *r, const char *name, char *out, size_t size)
 {
     struct bytes text = utf8_cut(bytes_of_string(element_text(r->xml, name)), size - 1);
-    for (size_t i = 0; i < text.size; i++) {
-        out[i] = text.data[i] < ' ' ? ' ' : (char)text.data[i];
-    }
+    memcpy(out, text.data, text.size);
     out[text.size] = '\0';
 }
 

@@ -8,9 +8,10 @@
 #include "base/bytes.h"
 #include "base/clock.h"
 #include "base/date.h"
+#include "base/printable.h"
 #include "base/trace.h"
 
-enum { LINE_BYTES = 8192, ESCAPE_BYTES = 6 };
+enum { LINE_BYTES = 8192 };
 
 struct line {
     size_t size;
@@ -25,46 +26,17 @@ static void line_add(struct line *line, const char *text)
     line->size += size;
 }
 
-/* Of the character that begins there, in UTF-8; 0: none does. */
-static size_t character_bytes(const unsigned char *at)
-{
-    unsigned char first = at[0];
-    size_t size = first < 0x80                    ? 1
-                  : first >= 0xc2 && first < 0xe0 ? 2
-                  : first >= 0xe0 && first < 0xf0 ? 3
-                  : first >= 0xf0 && first < 0xf5 ? 4
-                                                  : 0;
-    for (size_t i = 1; i < size; i++) {
-        if ((at[i] & 0xc0) != 0x80) {
-            return 0;
-        }
-    }
-    /* Longer than needed, half of a pair, or beyond the last one. */
-    bool is_none = (first == 0xe0 && at[1] < 0xa0) || (first == 0xed && at[1] >= 0xa0) ||
-                   (first == 0xf0 && at[1] < 0x90) || (first == 0xf4 && at[1] >= 0x90);
-    return is_none ? 0 : size;
-}
-
-/* Escaped as JSON has it, in both formats; quotes only need it there. Others send us some of the
- * texts: what is no character would make the line none that a collector reads. */
+/* Escaped as JSON has it, in both formats; quotes only need it there. */
 static void line_add_escaped(struct line *line, const char *text, bool quotes)
 {
-    const unsigned char *at = (const unsigned char *)text;
-    while (*at != '\0') {
-        char escape[ESCAPE_BYTES + 1] = "\\ufffd";
-        size_t size = character_bytes(at);
-        if (*at < 0x20 || *at == 0x7f) {
-            (void)snprintf(escape, sizeof(escape), "\\u%04x", (unsigned)*at);
-        } else if (*at == 0xc2 && size == 2 && at[1] < 0xa0) { /* terminals obey these, too */
-            (void)snprintf(escape, sizeof(escape), "\\u%04x", (unsigned)at[1]);
-        } else if (*at == '\\' || (quotes && *at == '"')) {
-            (void)snprintf(escape, sizeof(escape), "\\%c", *at);
-        } else if (size > 0) {
-            memcpy(escape, at, size);
-            escape[size] = '\0';
+    for (struct bytes rest = bytes_of_string(text); rest.size > 0;) {
+        char escape[PRINTABLE_ESCAPE_BYTES];
+        const struct bytes piece = printable_next(&rest, escape);
+        for (size_t i = 0; i < piece.size; i++) {
+            const char one[] = {'\\', (char)piece.data[i], '\0'};
+            bool is_special = one[1] == '\\' || (quotes && one[1] == '"');
+            line_add(line, is_special && piece.data != (const uint8_t *)escape ? one : one + 1);
         }
-        line_add(line, escape);
-        at += size > 0 ? size : 1;
     }
 }
 

@@ -7,12 +7,11 @@
 #include "base/json_reader.h"
 #include "base/text.h"
 
-/* Names are shown on terminals, so control characters become question marks. */
 static size_t append(char out[UNMATCHED_NAME_BYTES], size_t size, struct bytes text)
 {
     text = utf8_cut(text, UNMATCHED_NAME_BYTES - 1 - size);
     for (size_t i = 0; i < text.size; i++) {
-        out[size++] = (char)(text.data[i] < ' ' || text.data[i] == 0x7f ? '?' : text.data[i]);
+        out[size++] = (char)text.data[i];
     }
     out[size] = '\0';
     return size;

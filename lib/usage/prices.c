@@ -70,7 +70,7 @@ static bool split_price_line(struct bytes text, struct price_line *out)
         }
         field = without_blanks(field);
         for (size_t k = 0; k < field.size && k + 1 < PRICE_FIELD_BYTES; k++) {
-            out->field[i][k] = (char)(iscntrl(field.data[k]) ? '?' : field.data[k]);
+            out->field[i][k] = (char)(field.data[k] == 0 ? '?' : field.data[k]);
         }
     }
     return true;

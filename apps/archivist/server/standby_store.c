@@ -371,14 +371,6 @@ static int standby_compare_names(const void *left, const void *right)
     return strcmp(left, right);
 }
 
-/* Nobody signs a report, and terminals show its texts. */
-static void standby_make_printable(char *text)
-{
-    for (; *text != '\0'; text++) {
-        *text = (char)(*text < ' ' || *text > '~' ? '?' : *text);
-    }
-}
-
 enum status standby_read_report(struct lane *lane, const char *site, struct arena *arena,
                                 Weir__SiteReport **out, struct error *error)
 {
@@ -388,12 +380,6 @@ enum status standby_read_report(struct lane *lane, const char *site, struct aren
     enum status status = standby_get(lane, name, STANDBY_REPORT_BYTES_MAX, &body, error);
     Weir__SiteReport *report = weir__site_report__unpack(IN_ARENA(arena), body.size, body.data);
     *out = report != NULL && strcmp(report->name, site) == 0 ? report : NULL;
-    if (*out != NULL) {
-        standby_make_printable(report->release);
-        standby_make_printable(report->primary_release);
-        standby_make_printable(report->obstacle);
-        standby_make_printable(report->drill != NULL ? report->drill->failure : report->name);
-    }
     return status;
 }
 

@@ -38,9 +38,9 @@ static void print_names(const char *kind, char *const *names, size_t count)
 {
     for (size_t i = 0, column = 0; i < count; i++) {
         if (i == 0 || column + strlen(names[i]) > NAMES_COLUMNS) {
-            column = (size_t)printf("%s  %-8s", i == 0 ? "" : "\n", i == 0 ? kind : "");
+            column = (size_t)printf(i == 0 ? "  %-8s" : "\n  %-8s", i == 0 ? kind : "");
         }
-        column += (size_t)printf("%s%s", names[i], i + 1 < count ? " " : "\n");
+        column += (size_t)printf(i + 1 < count ? "%s " : "%s\n", names[i]);
     }
 }
 

@@ -187,7 +187,7 @@ static enum status issue(struct job *job, const char *dir, const char *role, con
         (void)snprintf(path, sizeof(path), "%s/%s.crt", dir, name);
         json_string(&job->json, NULL, path);
         if (!job->program->json) {
-            (void)puts(path);
+            (void)printf("%s\n", path);
         }
     }
     return status;

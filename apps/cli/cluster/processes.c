@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "apps/cli/common/print.h"
 #include "apps/status/prom.h"
 
 enum { PROCESS_TIMEOUT_MS = 5000 };
@@ -113,7 +114,7 @@ int run_metrics(struct program *program, const char *const *words)
             json_array_end(&json);
             json_object_end(&json);
         } else {
-            (void)fwrite(answer->text, 1, answer->text_bytes, stdout);
+            (void)print_data(bytes_of(answer->text, answer->text_bytes));
         }
     }
     json_array_end(&json);

@@ -66,7 +66,7 @@ static void print_advice(const struct weir_space *space, size_t shown)
     }
     for (size_t i = 0; i < shown; i++) {
         if ((advised >> space->logs[i].kind & 1) == 0) {
-            (void)printf("%s  %s\n", advised == 0 ? "\nTo free the space of\n" : "",
+            (void)printf(advised == 0 ? "\nTo free the space of\n  %s\n" : "  %s\n",
                          kinds[space->logs[i].kind].advice);
             advised |= 1U << space->logs[i].kind;
         }

@@ -14,6 +14,7 @@
 #include "apps/status/judge.h"
 #include "base/clock.h"
 #include "base/stream_name.h"
+#include "base/text.h"
 
 enum {
     DEFAULT_INTERVAL_MS = 2000,
@@ -269,8 +270,11 @@ static void line(struct screen *screen, const char *colour, const char *text)
     screen->used++;
     bool coloured = screen->terminal && colour[0] != '\0' && getenv("NO_COLOR") == NULL;
     int most = screen->terminal ? screen->columns : (int)strlen(text);
-    (void)printf("%s%.*s%s%s\n", coloured ? colour : "", most, text, coloured ? "\033[0m" : "",
-                 screen->terminal ? "\033[K" : "");
+    struct bytes shown = utf8_cut(bytes_of_string(text), (size_t)most);
+    (void)fputs(coloured ? colour : "", stdout);
+    (void)printf("%.*s", (int)shown.size, text);
+    (void)fputs(coloured ? "\033[0m" : "", stdout);
+    (void)puts(screen->terminal ? "\033[K" : "");
 }
 
 static const char red[] = "\033[31m", faint[] = "\033[2m", bold[] = "\033[1m";

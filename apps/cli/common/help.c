@@ -84,8 +84,8 @@ static void put_break(const struct page *page)
 static void put_heading(const struct page *page, const char *title)
 {
     static const char *const before[] = {"\n", ".Ss ", "\n### "};
-    (void)fprintf(page->to, "%s%s%s\n", before[page->format], title,
-                  page->format == HELP_TEXT ? ":" : "");
+    (void)fputs(before[page->format], page->to);
+    (void)fprintf(page->to, "%s%s\n", title, page->format == HELP_TEXT ? ":" : "");
 }
 
 /* On a terminal the text starts after `width` columns of terms. */

@@ -13,6 +13,7 @@
 #include "apps/cli/common/help.h"
 #include "apps/cli/common/input.h"
 #include "apps/cli/common/place.h"
+#include "apps/cli/common/print.h"
 #include "apps/cli/common/profile.h"
 #include "apps/cli/common/usage.h"
 #include "apps/cli/login/login.h"
@@ -118,7 +119,7 @@ int program_print_json(const struct program *program, struct json *json)
     json_line_end(json);
     bool failed = json->failed;
     if (!failed) {
-        (void)fwrite(json->out.data, 1, json->out.size, stdout);
+        (void)print_data(buf_bytes(&json->out));
     }
     json_release(json);
     return failed ? program_fail(program, WEIR_NO_MEMORY, "out of memory") : check_output(program);
@@ -148,7 +149,7 @@ int program_print_text(const struct program *program, const char *name, struct b
 {
     if (!program->json) {
         if (text.size > 0) {
-            (void)fwrite(text.data, 1, text.size, stdout);
+            (void)print_data(text);
             (void)fputs(text.data[text.size - 1] == '\n' ? "" : "\n", stdout);
         }
         return check_output(program);

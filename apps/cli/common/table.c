@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "apps/cli/common/text.h"
+#include "apps/cli/common/print.h"
 #include "base/array.h"
 #include "base/check.h"
 
@@ -27,7 +27,12 @@ void table_add(struct table *table, enum table_colour colour, const char *format
     char *text = NULL;
     cell->text = NULL;
     if (vasprintf(&text, format, arguments) >= 0) {
-        cell->text = text_printable(bytes_of_string(text));
+        struct buf shown = {0};
+        if (print_append(&shown, bytes_of_string(text), PRINT_ONE_LINE) == STATUS_OK &&
+            buf_append(&shown, "", 1) == STATUS_OK) {
+            cell->text = strdup((const char *)shown.data);
+        }
+        buf_release(&shown);
         free(text);
     }
     table->failed |= cell->text == NULL;
@@ -49,12 +54,11 @@ static void print_cell(FILE *file, const char *text, size_t width, bool right, c
                        bool last)
 {
     int pad = (int)(width - width_of(text));
-    const char *plain = colour[0] != '\0' ? "\033[0m" : "";
-    if (right) {
-        (void)fprintf(file, "%*s%s%s%s", pad, "", colour, text, plain);
-    } else {
-        (void)fprintf(file, "%s%s%s%*s", colour, text, plain, last ? 0 : pad, "");
-    }
+    (void)fprintf(file, "%*s", right ? pad : 0, "");
+    (void)fputs(colour, file);
+    (void)fprintf(file, "%s", text);
+    (void)fputs(colour[0] != '\0' ? "\033[0m" : "", file);
+    (void)fprintf(file, "%*s", right || last ? 0 : pad, "");
     (void)fputs(last ? "\n" : "  ", file);
 }
 

@@ -2,10 +2,8 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "base/date.h"
-#include "base/text.h"
 #include "lib/archive/row.h"
 
 void text_time(uint64_t unix_ms, char out[TEXT_TIME_BYTES])
@@ -40,26 +38,4 @@ void text_retention(uint32_t hours, char out[TEXT_DURATION_BYTES])
     } else {
         (void)snprintf(out, TEXT_DURATION_BYTES, "%u h", hours);
     }
-}
-
-char *text_printable(struct bytes text)
-{
-    enum { ESCAPE_BYTES = 6 };
-    char *out = malloc(text.size * ESCAPE_BYTES + 1), *to = out;
-    for (size_t at = 0, valid_end = 0; out != NULL && at < text.size; at++) {
-        const uint8_t *here = text.data + at;
-        valid_end = at < valid_end ? valid_end : at + utf8_valid(bytes_of(here, text.size - at));
-        bool is_c1 = at < valid_end && here[0] == 0xc2 && here[1] < 0xa0; /* U+0080 to U+009F */
-        if (at == valid_end || is_c1 || here[0] < 0x20 || here[0] == 0x7f) {
-            unsigned code = at == valid_end ? 0xfffdU : here[is_c1];
-            to += snprintf(to, ESCAPE_BYTES + 1, "\\u%04x", code);
-            at += is_c1;
-        } else {
-            *to++ = (char)here[0];
-        }
-    }
-    if (out != NULL) {
-        *to = '\0';
-    }
-    return out;
 }

@@ -18,7 +18,3 @@ void text_duration(uint64_t ms, char out[TEXT_DURATION_BYTES]);
 
 /* "24 h", "forever". */
 void text_retention(uint32_t hours, char out[TEXT_DURATION_BYTES]);
-
-/* Somebody else's text, safe for a terminal: control characters become escapes as in JSON, and
- * invalid bytes U+FFFD. The caller frees it. NULL: out of memory. */
-char *text_printable(struct bytes text);

@@ -153,16 +153,6 @@ static bool send_request(struct exchange *x, const struct weir_credentials *cred
                (int)body.out.size, (const char *)body.out.data) > 0;
 }
 
-/* Its first line, and nothing that a terminal would obey. */
-static int printable_size(struct bytes text)
-{
-    size_t size = 0;
-    while (size < text.size && isprint(text.data[size])) {
-        size++;
-    }
-    return (int)size;
-}
-
 NODISCARD static enum status read_response(struct exchange *x, char out[CONSOLE_LINK_BYTES],
                                            struct error *error)
 {
@@ -186,16 +176,17 @@ NODISCARD static enum status read_response(struct exchange *x, char out[CONSOLE_
     }
     const struct node *url = node_get(tree, "url"), *message = node_get(tree, "message");
     if (code / 100 == 2 && url != NULL) {
-        (void)snprintf(out, CONSOLE_LINK_BYTES, "%.*s", printable_size(url->text),
+        (void)snprintf(out, CONSOLE_LINK_BYTES, "%.*s", (int)url->text.size,
                        (const char *)url->text.data);
         return STATUS_OK;
     }
-    struct bytes why = message != NULL ? message->text : bytes_of_string(body + 4);
+    struct bytes why =
+        message != NULL ? message->text : bytes_of(body + 4, strcspn(body + 4, "\r\n"));
     enum status status = code >= 500                  ? STATUS_UNAVAILABLE
                          : code == 429                ? STATUS_THROTTLED
                          : code == 401 || code == 403 ? STATUS_DENIED
                                                       : STATUS_INVALID;
-    return error_set(error, status, "%s answers %ld: %.*s", x->authority, code, printable_size(why),
+    return error_set(error, status, "%s answers %ld: %.*s", x->authority, code, (int)why.size,
                      (const char *)why.data);
 }
 

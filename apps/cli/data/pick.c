@@ -5,8 +5,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "apps/cli/common/print.h"
 #include "apps/cli/common/text.h"
 #include "apps/cli/data/worker.h"
+#include "base/cleanup.h"
 #include "lib/record/details.h"
 #include "lib/record/where.h"
 
@@ -40,6 +42,7 @@ static enum status choose_output(struct pick *pick, const struct program *progra
     const char *registry = args_given(args, "--registry", 0);
     bool is_raw = args_given(args, "--raw", 0) != NULL;
     pick->shows_details = args_given(args, "--details", 0) != NULL;
+    pick->guards_terminal = print_is_to_terminal();
     pick->is_json = program->json || pick->shows_details;
     bool is_plain = !pick->is_json && pick->format == NULL;
     if (pick->is_json && pick->format != NULL) {
@@ -226,13 +229,30 @@ static enum status add_field(char field, const char *shard, const struct shown_r
     return buf_append(out, text, strlen(text));
 }
 
+/* Makes what `out` has from `start` on printable, if a terminal will show it. */
+static enum status guard_terminal(const struct pick *pick, struct buf *out, size_t start,
+                                  enum print_layout layout)
+{
+    AUTO(buf_release) struct buf shown = {0};
+    if (!pick->guards_terminal || start == out->size) {
+        return STATUS_OK;
+    }
+    enum status status =
+        print_append(&shown, bytes_of(out->data + start, out->size - start), layout);
+    out->size = start;
+    return status == STATUS_OK ? buf_append(out, shown.data, shown.size) : status;
+}
+
 static enum status add_formatted(const struct pick *pick, const char *shard,
                                  const struct shown_record *shown, struct buf *out)
 {
     enum status status = STATUS_OK;
     for (const char *at = pick->format; status == STATUS_OK && *at != '\0'; at++) {
         if (*at == '%') {
+            size_t start = out->size;
             status = add_field(*++at, shard, shown, out);
+            status =
+                status == STATUS_OK ? guard_terminal(pick, out, start, PRINT_ONE_LINE) : status;
         } else if (*at == '\\') {
             const char *escape = strchr(escapes, *++at);
             status = buf_append(out, &escaped[escape - escapes], 1);
@@ -247,9 +267,12 @@ void pick_print(const struct pick *pick, const char *stream, const char *shard,
                 const struct shown_record *shown, struct json *out)
 {
     const struct weir_read_record *record = &shown->readable;
+    size_t start = out->out.size;
     if (pick->format != NULL) {
         out->failed |= add_formatted(pick, shard, shown, &out->out) != STATUS_OK;
-    } else if (pick->is_json) {
+        return;
+    }
+    if (pick->is_json) {
         json_object_begin(out, NULL);
         print_record_members(out, stream, shard, record);
         if (pick->shows_details) {
@@ -261,4 +284,5 @@ void pick_print(const struct pick *pick, const char *stream, const char *shard,
         out->failed |= buf_append(&out->out, record->data, record->data_size) != STATUS_OK ||
                        buf_append(&out->out, "\n", 1) != STATUS_OK;
     }
+    out->failed |= guard_terminal(pick, &out->out, start, PRINT_LINES) != STATUS_OK;
 }

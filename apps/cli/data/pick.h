@@ -15,7 +15,8 @@ struct pick {
     struct arena arena;          /* of its condition */
     const char *format;
     bool is_json, shows_details;
-    bool needs_details; /* its readers must be opened with them */
+    bool guards_terminal; /* records are made printable */
+    bool needs_details;   /* its readers must be opened with them */
     /* Scripts get stored bytes unless they ask, but a condition always sees decoded fields. */
     enum { DECODE_NEVER, DECODE_TO_MATCH, DECODE_FOR_TERMINAL, DECODE_AS_ASKED } decoding;
     struct decoder decoder;

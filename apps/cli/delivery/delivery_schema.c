@@ -4,6 +4,7 @@
 
 #include "apps/analytics/stated/stated.h"
 #include "apps/cli/common/args.h"
+#include "apps/cli/common/print.h"
 #include "apps/cli/delivery/delivery.h"
 #include "apps/registry/registry.h"
 #include "base/cleanup.h"
@@ -510,7 +511,8 @@ static int print_columns(struct program *program, struct sample *sample)
             stderr);
     }
     if (!program->json) {
-        (void)printf("%.*s\n", (int)text.size, (const char *)text.data);
+        (void)print_data(bytes_of(text.data, text.size));
+        (void)putchar('\n');
         return EXIT_CODE_OK;
     }
     struct json json = {0};

@@ -150,7 +150,7 @@ static int print_change(const struct program *program, const struct health *heal
     if (!program->json) {
         char now[TEXT_TIME_BYTES];
         text_time(clock_unix_ms(), now);
-        (void)printf("%s%s\n", before == 0 ? "" : "\n", now);
+        (void)printf(before == 0 ? "%s\n" : "\n%s\n", now);
     }
     return print(program, health);
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "apps/cli/cluster/processes.h"
+#include "apps/cli/common/print.h"
 #include "apps/cli/iam/iam.h"
 #include "apps/status/prom.h"
 #include "base/array.h"
@@ -165,7 +166,8 @@ int run_endpoint_policy(struct program *program, const char *const *words)
     }
     if (text != NULL) {
         size_t size = strlen(text); /* as it was in its file */
-        (void)printf("%s%s", text, size > 0 && text[size - 1] == '\n' ? "" : "\n");
+        (void)print_data(bytes_of(text, size));
+        (void)fputs(size > 0 && text[size - 1] == '\n' ? "" : "\n", stdout);
     } else if (code == EXIT_CODE_OK) {
         code = program_fail(program, WEIR_NOT_FOUND, "%s has no policy: it allows all requests",
                             words[0]);

@@ -5,6 +5,7 @@
 
 #include <weir/rights.h>
 
+#include "apps/cli/common/print.h"
 #include "apps/cli/iam/iam.h"
 #include "base/url.h"
 #include "lib/iam/rights/rights.h"
@@ -46,7 +47,8 @@ int iam_ask(struct program *program, struct form_text *form, struct arena *arena
             code = program_fail(program, status, "%.*s", said == NULL ? 0 : (int)said->text.size,
                                 said == NULL ? "" : (const char *)said->text.data);
         } else if (program->json) {
-            (void)printf("%s\n", answer->json);
+            (void)print_data(bytes_of_string(answer->json));
+            (void)putchar('\n');
         }
     }
     weir_rights_answer_free(answer);

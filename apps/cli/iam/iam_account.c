@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "apps/cli/common/print.h"
 #include "base/array.h"
 #include "lib/iam/rights/rights.h"
 
@@ -53,16 +54,16 @@ int run_iam_export(struct program *program, const char *const *words)
     int code = account_read(program, &account);
     for (size_t i = 0; i < ACCOUNT_LISTS && code == EXIT_CODE_OK; i++) {
         const char *before = "";
-        (void)printf("%s\"%s\": [", i == 0 ? "{" : ",\n ", account_lists[i]);
+        (void)printf(i == 0 ? "{\"%s\": [" : ",\n \"%s\": [", account_lists[i]);
         for (size_t p = 0; p < account.count; p++) {
             NODE_FOR_EACH(one, node_get(account.page[p], account_lists[i]))
             {
-                (void)printf("%s\n  %.*s", before, (int)one->source.size,
-                             (const char *)one->source.data);
+                (void)printf("%s\n  ", before);
+                (void)print_data(one->source);
                 before = ",";
             }
         }
-        (void)printf("]%s", i + 1 == ACCOUNT_LISTS ? "}\n" : "");
+        (void)fputs(i + 1 == ACCOUNT_LISTS ? "]}\n" : "]", stdout);
     }
     account_release(&account);
     return code;

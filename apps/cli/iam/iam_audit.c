@@ -80,11 +80,9 @@ static struct bytes last_part(struct bytes arn)
 
 /* ---- denied ---- */
 
-/* Callers choose the names of resources. */
 static void print_text(const char *before, struct bytes text)
 {
-    AUTO(free_pointer) char *safe = text_printable(text);
-    (void)printf("%s%s", before, safe == NULL ? "?" : safe);
+    (void)printf("%s%.*s", before, (int)text.size, text.size > 0 ? (const char *)text.data : "");
 }
 
 static void print_allowing(const struct event *event)

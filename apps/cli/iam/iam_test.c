@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "apps/cli/common/input.h"
+#include "apps/cli/common/print.h"
 #include "apps/cli/iam/iam.h"
 #include "base/split.h"
 #include "base/text.h"
@@ -49,7 +50,7 @@ int run_iam_test(struct program *program, const char *const *words)
     if (program->json && status == STATUS_OK) {
         code = print_json(program, buf_bytes(&lines), tally);
     } else if (!program->json && lines.size > 0) {
-        (void)fwrite(lines.data, 1, lines.size, stdout);
+        (void)print_lines(stdout, buf_bytes(&lines));
     }
     if (status != STATUS_OK) {
         code = program_fail(program, status == STATUS_INVALID ? WEIR_INVALID : WEIR_IO, "%s",

@@ -307,7 +307,7 @@ static void warn_of_dropped(const struct program *program, const char *name,
             const char *quoted = text_or_empty(
                 arena_format(arena, "\"%.*s\"", (int)one->text.size, (const char *)one->text.data));
             if (strstr(after, quoted) == NULL) {
-                list = text_or_empty(arena_format(arena, "%s\n    %s", list, quoted));
+                list = text_or_empty(arena_format(arena, "%s %s", list, quoted));
             }
         }
     }

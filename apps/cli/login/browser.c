@@ -142,15 +142,11 @@ static void start_browser(const char *url)
     (void)posix_spawn_file_actions_destroy(&actions);
 }
 
-/* Up to the first character that a terminal might obey. */
 static const char *query_text(struct login *login, const struct form *query, const char *name)
 {
     const struct bytes value = form_get(query, name);
-    int size = 0;
-    while ((size_t)size < value.size && value.data[size] >= ' ' && value.data[size] <= '~') {
-        size++;
-    }
-    return size == 0 ? "" : login_format(login, "%.*s", size, (const char *)value.data);
+    return value.size == 0 ? ""
+                           : login_format(login, "%.*s", (int)value.size, (const char *)value.data);
 }
 
 bool browser_sign_in(struct login *login, const struct sso_flow *flow, uint64_t until_ms)

@@ -3,6 +3,7 @@
 #include <stdarg.h>
 
 #include "apps/cli/common/names.h"
+#include "apps/cli/common/print.h"
 #include "apps/cli/queue/queue.h"
 #include "base/text.h"
 
@@ -134,8 +135,7 @@ bool queue_print_message(const struct program *program, const struct weir_queue_
         add_message(&json, message);
         line = buf_bytes(&json.out);
     }
-    bool printed = !json.failed && fwrite(line.data, 1, line.size, stdout) == line.size &&
-                   putchar('\n') != EOF;
+    bool printed = !json.failed && print_data(line) && putchar('\n') != EOF;
     json_release(&json);
     return printed;
 }

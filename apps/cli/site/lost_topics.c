@@ -4,6 +4,7 @@
 
 #include <weir/reader.h>
 
+#include "apps/cli/common/print.h"
 #include "base/array.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
@@ -43,7 +44,7 @@ static int lost_topic_print(struct program *program, const Weir__TopicRecord *me
 {
     const struct bytes body = bytes_of(message->message.data, message->message.len);
     if (!program->json) {
-        (void)fwrite(body.data, 1, body.size, stdout);
+        (void)print_data(body);
         return putchar('\n') == EOF ? EXIT_CODE_FAILED : EXIT_CODE_OK;
     }
     struct json json = {0};

@@ -8,6 +8,7 @@
 
 #include "apps/analytics/definition/definition.h"
 #include "apps/cli/common/input.h"
+#include "apps/cli/common/print.h"
 #include "apps/cli/sql/sql.h"
 #include "base/text.h"
 
@@ -34,7 +35,7 @@ static void print_messages(const char *path, struct bytes code, const struct sql
         sql_error_print(&messages->list[i], path, code, &text);
     }
     if (text.size > 0) {
-        (void)fwrite(text.data, 1, text.size, stderr);
+        (void)print_lines(stderr, buf_bytes(&text));
     }
     buf_release(&text);
 }
@@ -252,7 +253,7 @@ int sql_limits(const struct program *program, struct task_limits *out)
 static bool write_lines(void *context, struct bytes lines)
 {
     (void)context;
-    return fwrite(lines.data, 1, lines.size, stdout) == lines.size;
+    return print_data(lines);
 }
 
 /* Whole lines at a time; the last one may lack its end. */

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "apps/cli/common/print.h"
 #include "apps/cli/common/text.h"
 #include "apps/cli/sql/applications.h"
 #include "apps/cli/sql/sql.h"
@@ -127,7 +128,7 @@ int run_sql_describe(struct program *program, const char *const *words)
                          view.report.trouble[0] ? ", " : "", view.report.trouble,
                          view.report.records, view.report.put, view.report.errors, view.behind_s);
             print_tasks(&view, body.parallelism);
-            (void)printf("%.*s", (int)body.sql.size, (const char *)body.sql.data);
+            (void)print_data(body.sql);
         }
     }
     weir_definitions_free(list);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "apps/cli/common/place.h"
+#include "apps/cli/common/print.h"
 #include "apps/cli/common/signals.h"
 #include "apps/cli/common/text.h"
 #include "apps/cli/sql/sql.h"
@@ -158,7 +159,7 @@ int run_sql_discover(struct program *program, const char *const *words)
         if (program->json) {
             exit_code = print_columns(program, sample, buf_bytes(&text));
         } else {
-            (void)fwrite(text.data, 1, text.size, stdout);
+            (void)print_data(buf_bytes(&text));
         }
     }
     buf_release(&text);

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "apps/cli/common/print.h"
 #include "apps/cli/common/signals.h"
 #include "apps/cli/sql/sql.h"
 
@@ -88,7 +89,7 @@ static void list_streams(struct program *program, struct bytes kept)
         (void)printf("stream %s\n", list->streams[i].name);
     }
     weir_stream_list_free(list);
-    (void)fwrite(kept.data, 1, kept.size, stdout);
+    (void)print_data(bytes_of(kept.data, kept.size));
 }
 
 int run_sql(struct program *program, const char *const *words)

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "apps/cli/common/print.h"
 #include "apps/cli/sql/sql.h"
 #include "base/hex.h"
 
@@ -119,10 +120,13 @@ static size_t width_of(const struct record_column *column)
     return width < WIDTH_MAX ? width : WIDTH_MAX;
 }
 
-/* Numbers to the right, and never cut. Control characters would move the cursor. */
-static void put_cell(struct show *show, const struct record_column *column, struct bytes text,
+/* Numbers to the right, and never cut. */
+static void put_cell(struct show *show, const struct record_column *column, struct bytes value,
                      bool is_last)
 {
+    AUTO(buf_release) struct buf shown = {0};
+    show->out.failed |= print_append(&shown, value, PRINT_ONE_LINE) != STATUS_OK;
+    const struct bytes text = buf_bytes(&shown);
     size_t width = width_of(column), length = 0, cut = text.size, last = 0;
     bool is_right = type_is_number(column->type);
     bool may_cut = type_has_bytes(column->type) && !is_last;
@@ -138,10 +142,7 @@ static void put_cell(struct show *show, const struct record_column *column, stru
     for (size_t i = length; is_right && i < width; i++) {
         put(show, " ", 1);
     }
-    for (size_t i = 0; i < cut; i++) {
-        char c = (char)text.data[i];
-        put(show, text.data[i] < 0x20 || text.data[i] == 0x7f ? " " : &c, 1);
-    }
+    put(show, (const char *)text.data, cut);
     put(show, "…", cut < text.size ? strlen("…") : 0);
     for (size_t i = length; !is_right && !is_last && i < width; i++) {
         put(show, " ", 1);
@@ -156,7 +157,7 @@ static void show_heading(struct show *show, size_t stream)
                                        .type = type_of(TYPE_TIMESTAMP)};
     if (show->has_several) {
         put_line_end(show);
-        put(show, (const char *)of->name.data, of->name.size);
+        show->out.failed |= print_append(&show->out.out, of->name, PRINT_ONE_LINE) != STATUS_OK;
         put_line_end(show);
     }
     put(show, "\033[1m", 4);
@@ -275,8 +276,9 @@ void show_rows(struct show *show, size_t stream, const struct batch *rows)
 
 bool show_flush(struct show *show)
 {
+    const struct bytes text = buf_bytes(&show->out.out); /* a table has our colours */
     bool is_written =
-        fwrite(show->out.out.data, 1, show->out.out.size, stdout) == show->out.out.size &&
+        (show->as_json ? print_data(text) : fwrite(text.data, 1, text.size, stdout) == text.size) &&
         fflush(stdout) == 0 && !show->out.failed && !show->is_cut;
     show->out.out.size = 0;
     return is_written;

@@ -154,14 +154,11 @@ static int print_members(const struct program *program, const struct description
 {
     static const char *const headings[] = {"MEMBER", ">PARTITIONS", "HOST", "INSTANCE"};
     const Weir__KafkaGroup *group = d->group->group;
-    char protocol[GROUP_LABEL_BYTES];
     struct table table;
-    group_label(group->protocol, protocol);
-    (void)printf("Kafka group  %s\nstate        %s, generation %d%s%s\n%s\n", d->app.name,
+    (void)printf("Kafka group  %s\nstate        %s, generation %d%s%s\n", d->app.name,
                  kafka_group_state_name(group->state), group->generation,
-                 protocol[0] != '\0' ? ", " : "", protocol,
-                 d->group->is_watched ? ""
-                                      : "health       ignores it, because it was short-lived\n");
+                 group->protocol[0] != '\0' ? ", " : "", group->protocol);
+    (void)puts(d->group->is_watched ? "" : "health       ignores it, because it was short-lived\n");
     table_init(&table, headings, 4);
     for (size_t i = 0; i < d->worker_count; i++) {
         const Weir__KafkaMember *member = group->members[i];

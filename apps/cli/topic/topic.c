@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "apps/cli/common/place.h"
+#include "apps/cli/common/print.h"
 #include "apps/cli/common/text.h"
 #include "apps/cli/common/values.h"
 #include "apps/status/counts.h"
@@ -64,7 +65,7 @@ static int print_pages(struct listing *listing, struct weir_topic_request reques
         if (page != NULL) {
             print_page(listing, page);
             if (listing->program->json && !listing->json.failed) {
-                (void)fwrite(listing->json.out.data, 1, listing->json.out.size, stdout);
+                (void)print_data(buf_bytes(&listing->json.out));
             }
             listing->json.out.size = 0;
         }

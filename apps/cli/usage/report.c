@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "apps/cli/common/print.h"
 #include "apps/cli/common/text.h"
 #include "base/date.h"
 
@@ -161,8 +162,9 @@ int usage_print_table(const struct program *program, const struct usage_report *
 static void print_text_cell(const char *text)
 {
     (void)printf(",\"%s", text[0] != '\0' && strchr("=+-@", text[0]) != NULL ? "'" : "");
-    for (; *text != '\0'; text++) {
-        (void)printf(*text == '"' ? "\"%c" : "%c", *text);
+    for (size_t size; *text != '\0'; text += size) {
+        size = *text == '"' ? 1 : strcspn(text, "\"");
+        (void)print_data(*text == '"' ? bytes_of_string("\"\"") : bytes_of(text, size));
     }
     (void)printf("\"");
 }

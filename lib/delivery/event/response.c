@@ -245,9 +245,6 @@ enum status event_read_response(struct bytes body, const char *const *ids, size_
         return STATUS_OK;
     }
     const struct bytes failure = utf8_cut(response.failure, SHOWN_BYTES);
-    char shown[SHOWN_BYTES + 1] = "";
-    for (size_t i = 0; i < failure.size; i++) {
-        shown[i] = (char)(failure.data[i] < ' ' ? ' ' : failure.data[i]);
-    }
-    return error_set(error, STATUS_INVALID, "the function failed: %s", shown);
+    return error_set(error, STATUS_INVALID, "the function failed: %.*s", (int)failure.size,
+                     (const char *)failure.data);
 }

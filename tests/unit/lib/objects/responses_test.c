@@ -102,7 +102,7 @@ TEST(an_error_with_the_status_200_fails_a_put_but_can_be_an_object)
     struct buf body = {0};
     respond(200, "<Error><Code>InternalError</Code><Message>try\nagain</Message></Error>");
     assert_int_equal(s3_put(NULL, &store, &object, &why), STATUS_UNAVAILABLE);
-    assert_string_equal(why.text, "http://store.invalid returned 200 InternalError try again");
+    assert_string_equal(why.text, "http://store.invalid returned 200 InternalError try\nagain");
     assert_int_equal(s3_get(NULL, &store, &object, &body, &why), STATUS_OK);
     assert_true(bytes_equal(buf_bytes(&body), bytes_of_string(response)));
     buf_release(&body);

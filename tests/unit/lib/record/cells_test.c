@@ -201,7 +201,7 @@ TEST(members_without_a_column_are_counted_in_accepted_rows)
     assert_string_equal(sum.names[0].name, "x");
     assert_int_equal(sum.names[0].count, 4);
     assert_string_equal(sum.names[1].name, "o.b");
-    assert_string_equal(sum.names[2].name, "?");
+    assert_string_equal(sum.names[2].name, "\033");
     for (size_t i = 0; i < UNMATCHED_NAMES_MAX; i++) {
         const char name = (char)('A' + i);
         unmatched_add(&sum, (struct bytes){0}, bytes_of(&name, 1), 1);
