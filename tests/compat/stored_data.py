@@ -47,14 +47,14 @@ def wait_in_sync(cluster):
 
 
 def wait_archived(cluster):
-    """Until a restore from the archive would have all that was done so far. Returns the archive's prefix."""
+    """Until a restore from the archive would have all that was done so far."""
     began = time.time()
 
-    def prefix():
+    def has_all():
         asked, status = time.time(), cluster.json("weirctl", "archive", "status")
-        return status["state_bytes"] and asked - status["lag_ms"] / 1000 > began and status["prefix"]
+        return status["state_bytes"] and asked - status["lag_ms"] / 1000 > began
 
-    return wait_until(prefix, 120, "the archive lacks the last changes", every=0.5)
+    wait_until(has_all, 120, "the archive lacks the last changes", every=0.5)
 
 
 def copy_as_if_killed(cluster, to):
@@ -92,7 +92,7 @@ class Stored:
         self.release = release
         self.live, self.early, self.killed, self.kept, self.backup = (
             os.path.join(home, name) for name in ("live", "early", "killed", "kept", "backup"))
-        self.kinds, self.before, self.archive_prefix = [], {}, None
+        self.kinds, self.before = [], {}
 
     def make(self):
         if os.path.exists(self.kept):
@@ -114,7 +114,7 @@ class Stored:
                 kind.store(cluster)
                 self.before[kind] = kind.read(cluster)
             if includes(self.release, Archived.since):
-                self.archive_prefix = wait_archived(cluster)
+                wait_archived(cluster)
             copy_as_if_killed(cluster, self.killed)
             cluster.no_reports()
         os.rename(self.live, self.kept)
@@ -181,7 +181,7 @@ def the_archive_is_restored(stored, programs):
     stored.copy(stored.kept)
     state = os.path.join(stored.live, "fetched")
     subprocess.run([os.path.join(programs, "weir-archivist"), "fetch-state", "--folder", os.path.join(stored.live, "cold"),
-                    "--prefix", stored.archive_prefix, "--out", state], check=True, stdout=subprocess.DEVNULL)
+                    "--out", state], check=True, stdout=subprocess.DEVNULL)
     with open(os.path.join(stored.live, "cluster"), "a", encoding="utf-8") as settings:
         settings.write(f"bin={shlex.quote(os.path.abspath(programs))}\n")
     cluster = Cluster(programs, directory=stored.live)

@@ -77,13 +77,13 @@ TEST_IN(set_up, NULL, replicas_that_share_a_zone_are_moved_apart)
     assert_int_equal(moves[0].to, 3);
 }
 
-TEST_IN(set_up, NULL, a_drained_broker_is_left_two_at_a_time)
+TEST_IN(set_up, NULL, a_drained_broker_is_left)
 {
     broker[0].leaves = true;
     broker[0].takes = false;
     plan();
     assert_int_equal(out.missing, 4);
-    assert_int_equal(out.count, PLAN_LEARNERS_MAX);
+    assert_int_equal(out.count, 4);
     assert_int_equal(moves[0].from.broker, 1);
     assert_int_equal(moves[0].to, 4);
     assert_int_equal(moves[1].shard, 2);
@@ -109,7 +109,7 @@ TEST_IN(set_up, NULL, a_dead_broker_is_left_after_a_while)
     assert_int_equal(out.count, 0);
     in.brokers[0].dead_ms = 1000;
     plan();
-    assert_int_equal(out.count, PLAN_LEARNERS_MAX);
+    assert_int_equal(out.count, 4);
 }
 
 TEST_IN(set_up, NULL, zones_are_kept_and_the_reason_for_waiting_is_told)
@@ -126,7 +126,7 @@ TEST_IN(set_up, NULL, an_empty_disk_gets_its_own_replicas_back)
 {
     broker[2].disks.disk[0].disk_gen = 2;
     plan();
-    assert_int_equal(out.count, PLAN_LEARNERS_MAX);
+    assert_int_equal(out.count, 4);
     assert_int_equal(moves[0].from.broker, 3);
     assert_int_equal(moves[0].from.disk_gen, 1);
     assert_int_equal(moves[0].to, 3);
@@ -282,7 +282,7 @@ TEST_IN(set_up, NULL, a_drained_disk_empties_into_the_well_disks_of_its_broker)
     broker[0].disks.disk[1].is_unwell = true;
     plan();
     assert_int_equal(out.missing, 4);
-    assert_int_equal(out.count, PLAN_LEARNERS_MAX);
+    assert_int_equal(out.count, 4);
     for (size_t i = 0; i < out.count; i++) {
         assert_int_equal(moves[i].to, 1);
         assert_int_equal(moves[i].to_disk_gen, 3);
