@@ -7,7 +7,7 @@
 #   docker compose -f deploy/compose.yaml -f deploy/kafka.yaml up -d      ports for Kafka's clients as well
 #   docker compose -f deploy/compose.yaml -f deploy/archive.yaml up -d    all data is archived in an object store as well
 #
-# The console is at http://127.0.0.1:7380. Sign in with a key from: ... run --rm tools weirctl key create NAME
+# The console is at http://127.0.0.1:7380. Sign in with a key from: ... run --rm tools weirctl key create NAME --policy AdministratorAccess
 #
 # Addresses. Brokers report to their clients where they are, so that address must be good inside the network and on the host:
 # each has a fixed one in 172.30.73.0/24, which a Linux host reaches directly. The Kinesis ports are published on the host

@@ -104,7 +104,7 @@ LAYERS = {
     "controller/state/db": "lib/access lib/team lib/usage lib/archive lib/dynamodb proto/schema",
     "controller/state": "lib/access controller/state/db controller/core/election controller/core/moves controller/core proto/schema",
     "controller/state/command": "lib/team lib/identity lib/flow lib/iam lib/access lib/archive lib/delivery/spec lib/dynamodb proto/wire proto/schema "
-                                "controller/state/db controller/core/coordinator controller/core/lease controller/core/moves controller/core "
+                                "lib/iam/rights controller/state/db controller/core/coordinator controller/core/lease controller/core/moves controller/core "
                                 "controller/state lib/kafka_topic lib/usage proto/route",
     "controller/state/watch": "proto/schema controller/state/db controller/core/moves",
     "controller/context": "lib/access lib/delivery/spec proto/net proto/schema controller/state/command controller/raft lib/iam lib/iam/rights proto/route "

@@ -66,7 +66,7 @@ static struct rights_caller caller_of(const struct judge *j, const struct sessio
     }
     return call->caller.role == RPC_ROLE_ADMIN
                ? (struct rights_caller){.kind = RIGHTS_ROOT, .name = ""}
-               : rights_certificate(j->rights, call->caller.name);
+               : rights_certificate(j->rights, call->caller.name, call->caller.issued_ms);
 }
 
 static const Weir__StreamAttributes *attributes_of(const struct route_stream *stream)

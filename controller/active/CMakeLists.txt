@@ -1,5 +1,5 @@
 weir_library(controller_active
-    SOURCES duties.c admission.c stamps.c stamps_file.c versions.c breaks.c ttl.c recall.c elections.c replicas.c brokers.c rejoins.c drops.c disks.c fitness.c seals.c expiry.c settings.c sealing.c sizes.c sizes_warnings.c trends.c tokens.c rights.c
+    SOURCES duties.c admission.c stamps.c stamps_file.c versions.c breaks.c ttl.c recall.c elections.c replicas.c brokers.c rejoins.c drops.c disks.c fitness.c seals.c expiry.c settings.c sealing.c sizes.c sizes_warnings.c trends.c tokens.c rights.c rights_breaks.c
             ring.c ring_uses.c settle.c moves.c moves_send.c leaders.c leases.c lease_failures.c kafka_groups.c kafka_commits.c kafka_unmoved.c kafka_positions.c consumers.c applications.c app_undo.c kcl.c kcl_adopt.c kcl_control.c kcl_deleted.c kcl_others.c scaling.c balance.c balance_status.c definitions.c registries.c
             queue_feed.c queue_upkeep.c ledgers.c archive.c archive_cover.c archive_disks.c archive_recovery.c archive_safe.c
             archive_status.c resumes.c site.c site_claims.c site_holdings.c site_lost.c site_switch.c standby.c standby_control.c standby_reports.c own_clock.c providers.c user_info.c usage.c usage_flows.c usage_levels.c owners.c topic_archives.c usage_report.c

@@ -148,6 +148,10 @@ char *ledgers_problem(struct controller *c, uint64_t ledger, struct arena *arena
 
 #define RIGHTS_NOT_YET_TEXT "the initial users are being created: try again"
 
+/* If the caller has a user certificate from before the upgrade to 2.0, stores its name, so that its
+ * renewals keep its permissions. */
+void rights_note_certificate(struct controller *c, const struct session_call *call);
+
 /* Whoever has changed rights or keys waits until every broker that is here has them, a second at
  * most: `late` is one that had not, or 0. Embedded in what waits. */
 struct rights_wait {

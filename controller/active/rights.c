@@ -1,9 +1,11 @@
 /* Users, groups, roles and policies: makes the first ones, and lets whoever changes them wait for the
  * brokers. */
 #include <stdio.h>
+#include <string.h>
 
 #include "base/trace.h"
 #include "controller/active/duty.h"
+#include "controller/context/rights.h"
 #include "lib/iam/rights/doubt.h"
 #include "lib/iam/rights/rights.h"
 
@@ -13,11 +15,15 @@ enum {
     /* With a broker that does not: by then it knows that it is behind, and refuses users. */
     PATIENCE_MS = DOUBT_SETTLED_MS,
     SILENT_MS = DOUBT_ALONE_MS + 1000, /* a broker that nobody hears refuses users by then */
+    NAMES_MAX = 256,                   /* in one command; further ones are noted after it */
 };
 
 struct rights_duty {
     struct list waiting; /* struct rights_wait */
-    bool proposed;       /* the first ones */
+    /* Names for the group of earlier certificates, to be proposed at the next tick. */
+    char names[NAMES_MAX][NODE_NAME_BYTES];
+    size_t name_count;
+    uint64_t watched_version; /* of the rights, when the watchers' certificates were last noted */
 };
 
 static struct rights_duty *own(const struct controller *c)
@@ -35,7 +41,8 @@ static bool make(struct controller *c)
 
 static void make_first(struct controller *c)
 {
-    if (db_meta(c->db)->has_cluster) {
+    /* A new cluster gets them with its first version of commands, and without any grant. */
+    if (watch_settings(c->watch)->command_version != 0) {
         Weir__CmdRights first = WEIR__CMD_RIGHTS__INIT;
         first.first = true;
         command_of_ours(c, &COMMAND(RIGHTS, rights, &first), 1);
@@ -118,10 +125,53 @@ void rights_wait(struct controller *c, struct rights_wait *wait,
     duty_at(c, DUTY_RIGHTS, controller_now(c) + CONFIRM_MS);
 }
 
+/* ---- certificates from before the upgrade to 2.0 ---- */
+
+void rights_note_certificate(struct controller *c, const struct session_call *call)
+{
+    struct rights_duty *duty = own(c);
+    const char *name = call->caller.name;
+    if (!c->active || duty->name_count == NAMES_MAX || !rights_lack_certificate_name(c, call)) {
+        return;
+    }
+    for (size_t i = 0; i < duty->name_count; i++) {
+        if (strcmp(duty->names[i], name) == 0) {
+            return;
+        }
+    }
+    memcpy(duty->names[duty->name_count++], name, NODE_NAME_BYTES);
+    duty_at(c, DUTY_RIGHTS, controller_now(c));
+}
+
+static void propose_names(struct controller *c)
+{
+    char *names[NAMES_MAX];
+    Weir__CmdRights change = WEIR__CMD_RIGHTS__INIT;
+    change.certificate_names = names;
+    for (; change.n_certificate_names < own(c)->name_count; change.n_certificate_names++) {
+        names[change.n_certificate_names] = own(c)->names[change.n_certificate_names];
+    }
+    own(c)->name_count = 0;
+    if (change.n_certificate_names > 0) {
+        command_of_ours(c, &COMMAND(RIGHTS, rights, &change), 1);
+    }
+}
+
+/* A producer that runs through the upgrade may make no further call before its certificate is renewed. */
+static void on_applied(struct controller *c, const struct db_changes *changes)
+{
+    uint64_t version = watch_settings(c->watch)->rights_version;
+    if (changes->settings && version != own(c)->watched_version) {
+        own(c)->watched_version = version;
+        watchers_each(c, rights_note_certificate);
+    }
+}
+
 /* ---- the duty ---- */
 
 static uint64_t tick(struct controller *c)
 {
+    propose_names(c);
     look(c);
     if (!list_empty(&own(c)->waiting)) {
         return controller_now(c) + CONFIRM_MS;
@@ -149,5 +199,6 @@ const struct duty rights_duty = {
     .make = make,
     .begin = begin,
     .tick = tick,
+    .applied = on_applied,
     .end = end,
 };

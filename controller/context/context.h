@@ -179,6 +179,9 @@ enum status rights_emit(struct controller *c, struct session_call *call, bool wa
 
 /* Whether every broker that watches here has been sent all that is committed. */
 bool watchers_have_all(const struct controller *c);
+/* Visits the call of each. The visitor must not end it. */
+void watchers_each(struct controller *c,
+                   void (*visit)(struct controller *c, const struct session_call *call));
 
 /* The present members, whether they vote or not. options.servers has only those of the
  * configuration file, which a membership change leaves as it is. */

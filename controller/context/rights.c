@@ -105,8 +105,16 @@ static struct rights_caller caller_of(struct controller *c, const struct session
     if (call->caller.role == RPC_ROLE_ADMIN) {
         return (struct rights_caller){.kind = RIGHTS_ROOT, .name = ""};
     }
-    return user != NULL ? rights_connected(rights_now(c), user->principal, session_user_token(user))
-                        : rights_certificate(rights_now(c), call->caller.name);
+    return user != NULL
+               ? rights_connected(rights_now(c), user->principal, session_user_token(user))
+               : rights_certificate(rights_now(c), call->caller.name, call->caller.issued_ms);
+}
+
+bool rights_lack_certificate_name(struct controller *c, const struct session_call *call)
+{
+    return call->caller.role == RPC_ROLE_USER && call->user == NULL &&
+           call->caller.name[0] != '\0' && caller_of(c, call).is_earlier &&
+           !rights_certificate(rights_now(c), call->caller.name, UINT64_MAX).is_earlier;
 }
 
 static const Weir__StreamAttributes *find_stream(const void *watch, uint32_t id)

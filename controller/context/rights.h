@@ -35,6 +35,9 @@ bool rights_probe(struct controller *c, const struct session_call *call, enum ac
                   struct access_resource resource);
 bool rights_see_application(struct controller *c, const struct session_call *call,
                             const char *name);
+/* Whether the caller has a user certificate from before the upgrade to 2.0, whose name the cluster has
+ * not stored yet. A renewal would have none of its permissions. */
+bool rights_lack_certificate_name(struct controller *c, const struct session_call *call);
 /* `name` is "*" for all teams. */
 bool rights_see_team(struct controller *c, const struct session_call *call, const char *name);
 /* `team` is "" for the usage that belongs to no team. */

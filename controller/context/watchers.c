@@ -6,6 +6,7 @@
 #include "base/minmax.h"
 #include "controller/context/calls.h"
 #include "controller/context/engine.h"
+#include "controller/context/rights.h"
 
 enum { AHEAD_MS = 2000 /* one that knows more than we do waits so long for us to catch up */ };
 enum {
@@ -301,6 +302,14 @@ static void recheck_user(struct controller *c, struct watcher *watcher, size_t u
     flush_by(c, watcher->recheck_ms);
 }
 
+void watchers_each(struct controller *c,
+                   void (*visit)(struct controller *c, const struct session_call *call))
+{
+    LIST_FOR_EACH (node, &c->engine->watchers) {
+        visit(c, CONTAINER_OF(node, struct watcher, node)->call);
+    }
+}
+
 void watchers_flush(struct controller *c)
 {
     struct list *all = &c->engine->watchers;
@@ -317,6 +326,13 @@ void watchers_flush(struct controller *c)
             list_push(node, all);
             flush_by(c, controller_now(c) + 1);
             return;
+        }
+        /* Only the active controller can store the name, and a watch may be a client's only call. */
+        if (active_id(c) != c->options.id && active_id(c) != 0 &&
+            rights_lack_certificate_name(c, watcher->call)) {
+            reply_not_active(c, watcher->call);
+            watcher_free(watcher);
+            continue;
         }
         if (watcher->call->caller.role == RPC_ROLE_USER) {
             recheck_user(c, watcher, users);

@@ -95,7 +95,7 @@ static void create(struct controller *c, struct session_call *call, Weir__KeyCon
     made.sealed.data = sealed;
     made.id = id;
     made.name = in->name;
-    made.needs_user = call->caller.role != RPC_ROLE_ADMIN; /* a new one would get WeirFullAccess */
+    made.needs_user = call->caller.role != RPC_ROLE_ADMIN; /* creating one is another action */
     Weir__Command command = COMMAND(KEY_CREATE, key_create, &made);
     command.request = in->request;
     command_for_call(c, call, &command, 1, answer_key);

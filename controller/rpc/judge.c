@@ -408,6 +408,7 @@ bool judge_call(struct controller *c, struct session_call *call, const ProtobufC
     if (call->caller.role == RPC_ROLE_ADMIN) {
         note_administrator(c, call, in);
     }
+    rights_note_certificate(c, call);
     return call->caller.role != RPC_ROLE_USER || allows_user(c, call, in);
 }
 

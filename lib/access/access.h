@@ -99,16 +99,6 @@ enum iam_scope access_policy_scope(const char *action);
 /* Whether such a policy has a Deny of an action that it cannot grant. */
 bool access_policy_denies_changes(const struct iam_policy *policy);
 
-/* An action that an operation needs an Allow of only with least privilege. The texts are static. */
-struct access_implied {
-    const char *operation; /* its own action */
-    const char *when;      /* "with tags"; may be empty */
-    const char *action;
-};
-/* Some come more than once. */
-void access_each_implied(void (*visit)(void *context, const struct access_implied *implied),
-                         void *context);
-
 /* ---- resources; `row` and `stream` may be NULL ---- */
 
 extern const struct access_resource access_cluster;
@@ -134,8 +124,7 @@ uint32_t access_topic_stream(const Weir__TopicRow *row);
 bool access_shows_stream(const struct access_caller *caller, const char *name,
                          const Weir__StreamAttributes *stream);
 /* Whether the native description of a stream, delivery or SQL application includes its tags, and
- * that of a stream its consumers. The actions that list them need an Allow only with least
- * privilege. */
+ * that of a stream its consumers. Each takes the action that lists it. */
 bool access_shows_tags(const struct access_caller *caller, const struct access_resource *resource);
 bool access_shows_consumers(const struct access_caller *caller,
                             const struct access_resource *stream);

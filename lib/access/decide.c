@@ -17,7 +17,15 @@ struct check {
     const char *arn; /* the resource's */
     bool is_probe;
     char *why;
+    const char *operation; /* the first action of its rule */
 };
+
+/* Whether release 1.3 asked for no Allow of it. */
+static bool is_implied(const struct check *c)
+{
+    unsigned flags = c->need->flags;
+    return (flags & NEED_NOT_DENIED) != 0 || ((flags & NEED_NATIVE) != 0 && !c->caller->is_native);
+}
 
 static struct arn_scope scope_of(const struct access_caller *caller)
 {
@@ -30,6 +38,7 @@ static void request_init(const struct check *c, const char *arn, struct rights_r
 {
     *out = c->caller->by;
     out->action = c->need->action;
+    out->operation = is_implied(c) ? c->operation : NULL;
     out->resource = arn;
     out->is_probe = c->is_probe;
     bool is_own = c->need->role == ACCESS_OWN || c->need->kind == ARN_IAM; /* under a new path */
@@ -117,9 +126,7 @@ static struct iam_decision probe(const struct check *c, struct rights_request re
 static enum access_verdict decide(const struct check *c, const struct rights_request *request)
 {
     unsigned flags = c->need->flags;
-    bool needs_allow =
-        (flags & NEED_NOT_DENIED) == 0 && ((flags & NEED_NATIVE) == 0 || c->caller->is_native);
-    if (!needs_allow && !rights_have_least_privilege(c->caller->rights)) {
+    if (is_implied(c) && !rights_have_least_privilege(c->caller->rights)) {
         /* Only a denial belongs in the audit log. */
         enum iam_why why = probe(c, *request).why;
         if (why == IAM_ALLOWED || why == IAM_MISSING) {
@@ -503,7 +510,7 @@ static enum access_verdict decide_as_owner(const struct check *c, enum arn_kind 
                 .function_arn = c->resource->function_arn};
             return decide_need(&(struct check){c->caller, &need, &owner,
                                                access_arn_of(c->caller, &owner, arn), c->is_probe,
-                                               c->why});
+                                               c->why, pair->own});
         }
     }
     return ACCESS_ALLOWED;
@@ -539,6 +546,7 @@ static enum access_verdict decide_rule(struct check c, enum access_rule rule, en
     }
     enum access_verdict verdict = ACCESS_DENIED;
     c.arn = access_arn_of(c.caller, c.resource, arn);
+    c.operation = access_action(rule);
     for (c.need = access_rules[rule].needs; c.need->action != NULL; c.need++) {
         if (c.need->role == role && c.need->kind == c.resource->kind) {
             verdict = decide_with_owner(&c);
@@ -570,11 +578,11 @@ bool access_probe(const struct access_caller *caller, enum access_rule rule,
     return decide_rule(c, rule, ACCESS_OWN) == ACCESS_ALLOWED;
 }
 
-bool need_is_met(const struct access_caller *caller, const struct need *need,
+bool need_is_met(const struct access_caller *caller, const struct need *need, const char *operation,
                  const struct access_resource *resource)
 {
     char arn[ARN_BYTES];
     const struct check c = {caller, need, resource, access_arn_of(caller, resource, arn),
-                            true,   NULL};
+                            true,   NULL, operation};
     return !is_hidden(resource) && decide_with_owner(&c) == ACCESS_ALLOWED;
 }

@@ -58,7 +58,7 @@ static bool is_allowed(const struct access_caller *caller, const char *action,
                               is_on_key                         ? NEED_ON_KEY
                               : access_action_is_shared(action) ? NEED_SHARED
                                                                 : 0};
-    return need_is_met(caller, &need, resource);
+    return need_is_met(caller, &need, NULL, resource);
 }
 
 enum status access_identify(const struct access_caller *caller, struct access_lookup lookup,

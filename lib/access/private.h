@@ -33,10 +33,25 @@ struct owner_action {
 };
 extern const struct owner_action access_owner_actions[];
 
+/* An action of an operation that needed no Allow up to release 1.3. The texts are static. */
+struct access_implied {
+    const char *operation; /* its own action */
+    const char *when;      /* "with tags"; may be empty */
+    const char *action;
+    enum {
+        IMPLIED_BY_DESCRIPTION, /* without the action, a part of the description is left out */
+        IMPLIED_BY_RULE,
+        IMPLIED_BY_OWNER,
+        IMPLIED_BY_FIREHOSE_STREAM, /* which is an owner too */
+    } cause;
+};
+/* Those by owners come last. Some come more than once. */
+void access_each_implied(void (*visit)(void *context, const struct access_implied *implied),
+                         void *context);
+
 /* A part of a native description, for which AWS has an operation of its own. */
 enum detail_id {
     DETAIL_CONSUMERS,
-    DETAIL_CONSUMER_METRICS,
     DETAIL_STREAM_TAGS,
     DETAIL_DELIVERY_TAGS,
     DETAIL_SQL_TAGS,
@@ -48,8 +63,8 @@ extern const struct access_implied access_details[DETAILS];
 const char *access_arn_of(const struct access_caller *caller, const struct access_resource *r,
                           char out[ARN_BYTES]);
 
-/* Whether policies allow one need, as a probe. */
-bool need_is_met(const struct access_caller *caller, const struct need *need,
+/* Whether policies allow one need, as a probe. `operation` is the action that implies it, or NULL. */
+bool need_is_met(const struct access_caller *caller, const struct need *need, const char *operation,
                  const struct access_resource *resource);
 bool rule_is_of_kinesis(const struct rule *rule);
 /* As access_policy_scope(), without its search. */

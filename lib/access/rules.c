@@ -48,14 +48,14 @@ const struct owner_action access_owner_actions[] = {
 };
 
 const struct access_implied access_details[DETAILS] = {
-    [DETAIL_CONSUMERS] = {"kinesis:ListShards", "to see consumers", "kinesis:ListStreamConsumers"},
-    [DETAIL_CONSUMER_METRICS] = {"cloudwatch:ListMetrics", "to see consumers",
-                                 "kinesis:ListStreamConsumers"},
-    [DETAIL_STREAM_TAGS] = {"kinesis:ListShards", "to see tags", "kinesis:ListTagsForStream"},
+    [DETAIL_CONSUMERS] = {"kinesis:ListShards", "to see consumers", "kinesis:ListStreamConsumers",
+                          IMPLIED_BY_DESCRIPTION},
+    [DETAIL_STREAM_TAGS] = {"kinesis:ListShards", "to see tags", "kinesis:ListTagsForStream",
+                            IMPLIED_BY_DESCRIPTION},
     [DETAIL_DELIVERY_TAGS] = {"firehose:DescribeDeliveryStream", "to see tags",
-                              "firehose:ListTagsForDeliveryStream"},
+                              "firehose:ListTagsForDeliveryStream", IMPLIED_BY_DESCRIPTION},
     [DETAIL_SQL_TAGS] = {"kinesisanalytics:DescribeApplication", "to see tags",
-                         "kinesisanalytics:ListTagsForResource"},
+                         "kinesisanalytics:ListTagsForResource", IMPLIED_BY_DESCRIPTION},
 };
 
 void access_each_implied(void (*visit)(void *context, const struct access_implied *implied),
@@ -67,19 +67,23 @@ void access_each_implied(void (*visit)(void *context, const struct access_implie
                                : (need->flags & NEED_ON_KEY) != 0 ? "with a customer managed key"
                                                                   : "";
             if ((need->flags & (NEED_NOT_DENIED | NEED_NATIVE)) != 0) {
-                visit(context, &(struct access_implied){rule->needs->action, when, need->action});
+                visit(context, &(struct access_implied){rule->needs->action, when, need->action,
+                                                        IMPLIED_BY_RULE});
             }
         }
+    }
+    for (size_t i = 0; i < DETAILS; i++) {
+        visit(context, &access_details[i]);
     }
     for (const struct owner_action *pair = access_owner_actions; pair->own != NULL; pair++) {
         const char *when = pair->owner == ARN_DELIVERY  ? "on a stream firehose.*"
                            : pair->owner == ARN_MAPPING ? "on a delivery mapping.*"
                            : pair->owner == ARN_TABLE   ? "on an application of KCL"
                                                         : "on a delivery channel.*";
-        visit(context, &(struct access_implied){pair->own, when, pair->of_owner});
-    }
-    for (size_t i = 0; i < DETAILS; i++) {
-        visit(context, &access_details[i]);
+        visit(context,
+              &(struct access_implied){pair->own, when, pair->of_owner,
+                                       pair->owner == ARN_DELIVERY ? IMPLIED_BY_FIREHOSE_STREAM
+                                                                   : IMPLIED_BY_OWNER});
     }
 }
 

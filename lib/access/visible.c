@@ -15,7 +15,8 @@ bool access_shows_stream(const struct access_caller *caller, const char *name,
 {
     const struct access_resource resource = access_stream(name, stream);
     for (enum access_rule rule = ACCESS_NO_RULE; rule < ACCESS_RULES; rule++) {
-        if (reveals_stream(rule) && need_is_met(caller, access_rules[rule].needs, &resource)) {
+        if (reveals_stream(rule) &&
+            need_is_met(caller, access_rules[rule].needs, NULL, &resource)) {
             return true;
         }
     }
@@ -27,7 +28,7 @@ static bool shows_detail(const struct access_caller *caller, enum detail_id deta
 {
     const struct need need = {access_details[detail].action, ACCESS_OWN, resource->kind,
                               NEED_SHARED | NEED_NOT_DENIED};
-    return need_is_met(caller, &need, resource);
+    return need_is_met(caller, &need, access_details[detail].operation, resource);
 }
 
 bool access_shows_tags(const struct access_caller *caller, const struct access_resource *resource)
@@ -71,7 +72,7 @@ bool access_shows_team(const struct access_caller *caller, const char *name)
 {
     const struct need all = {access_action(ACCESS_weir_DescribeCluster), ACCESS_OWN, ARN_CLUSTER,
                              0};
-    return need_is_met(caller, &all, &access_cluster) ||
+    return need_is_met(caller, &all, NULL, &access_cluster) ||
            access_probe(caller, ACCESS_weir_DescribeTeam,
                         &(struct access_resource){.kind = ARN_TEAM, .name = name});
 }

@@ -69,6 +69,10 @@ enum status tls_identity_of(X509 *certificate, struct rpc_identity *out, struct 
                                      : text,
                          uris > 1 ? " of them" : "");
     }
+    struct tm date;
+    time_t issued =
+        ASN1_TIME_to_tm(X509_get0_notBefore(certificate), &date) == 1 ? timegm(&date) : 0;
+    out->issued_ms = issued > 0 ? (uint64_t)issued * 1000 : 0;
     return STATUS_OK;
 }
 

@@ -64,6 +64,7 @@ struct rpc_identity {
     char name[NODE_NAME_BYTES]; /* "broker-3", "admin", "app-7" */
     uint64_t boot;              /* from its HELLO; 0 for users and admins */
     uint64_t process;           /* ditto: random, another one in each process */
+    uint64_t issued_ms;         /* from when its certificate is valid; Unix time */
 };
 
 /* "spiffe://<cluster uuid>/<role>/<name>", the certificate's SAN URI. The uuid in its usual form of

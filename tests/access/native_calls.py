@@ -301,8 +301,6 @@ def identities():
                is_released=False)
     yield look("iam_SimulatePrincipalPolicy identity_batch", "GET /streams/{stream}/access", lookups="iam:List* iam:Get* kinesis:ListShards")
     yield look("iam_CheckPolicies", "weirctl iam check", "GET /policy-findings")
-    yield look("iam_GetLeastPrivilege", "weirctl iam least-privilege status", is_released=False)
-    yield change("iam_SetLeastPrivilege", "weirctl iam least-privilege off", changes=None, is_released=False)
     yield look("iam_ListUsers", "POST /iam/ListUsers")
 
 

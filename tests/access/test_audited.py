@@ -16,7 +16,7 @@ pytestmark = pytest.mark.cluster(**WITH_KAFKA)
 USES = re.compile(r"_(Put|Update|Delete)(Record|Item|Metric)|WriteItem|SubscribeToShard|QueueRecords|(Send|Receive|Delete|Change)Message|[pP]ublish|"
                   r"^weir (put|consume|queue (send|receive|replay))|/(records|messages|replay) |^TRAFFIC|Kafka (Produce|\w+Group$|Heartbeat)")
 # Changes of the whole cluster through an AWS API. Their action says what they have changed.
-OF_THE_ACCOUNT = re.compile("UpdateAccountSettings|least-privilege")
+OF_THE_ACCOUNT = re.compile("UpdateAccountSettings")
 # The queue that a cancelled move was filling has fewer messages, but nothing of it was changed.
 SIDE_EFFECTS = re.compile("CancelMessageMoveTask|redrive.*--cancel|DELETE .*/redrive|DeleteChannel")
 # A new mapping has no ID yet when it is authorized.

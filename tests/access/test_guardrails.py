@@ -46,8 +46,6 @@ def test_a_role_is_passed_with_its_path(scene):
     for exempt in role, scene.target_role.arn, arn("iam", "role/sales/*"):
         user = scene.admin.user(policy("*"), document([{"Effect": "Deny", "Action": "iam:PassRole", "NotResource": exempt}]))
         assert is_denied(create, user) == ("sales" in exempt)
-    scene.run("weirctl iam least-privilege on")
-    scene.remove_later("weirctl iam least-privilege off")
     for resource in role, scene.target_role.arn:
         user = scene.admin.user(policy(["firehose:*", "weir:*"]), policy("iam:PassRole", resource))
         create(user)

@@ -197,27 +197,26 @@ def test_descriptions_have_no_tags_that_are_denied(scene):
     listing = ["kinesis:ListTags*", "firehose:ListTags*", "kinesisanalytics:ListTags*", "lambda:ListTags", "sqs:ListQueueTags", "sns:ListTags*"]
     denied = admin.user(policy("*"), policy(listing, effect="Deny"))
     unlisted = admin.user(policy(["kinesis:ListShards", "firehose:Describe*", "kinesisanalytics:Describe*"]))
+    allowed = admin.user(policy(["kinesis:ListShards", "kinesis:ListStreamConsumers", "firehose:Describe*", "kinesisanalytics:Describe*", *listing]))
     definitions = [call for kind in ("delivery", "sql") for call in frames("DEFINITION_CONTROL", "", {1: 6, 3: {1: kind}, 8: 1})]
     rows = frames("QUEUE_CONTROL", "", {1: 9, 2: "{queue}"}) + frames("TOPIC_CONTROL", "", {1: 11, 2: "{topic}"})
     for call in METADATA + definitions + rows:
         text = response(scene, denied, call)
         assert text.startswith("OK") and "hush" not in text, call
-        assert call in rows or "hush" in response(scene, unlisted, call), call
+        assert call in rows or "hush" in response(scene, allowed, call), call
     admin.kinesisanalytics.create_application(ApplicationName=scene.new_sql.name, ApplicationDescription='"[kept]"', Tags=pairs)
     assert "[kept]" in response(scene, denied, definitions[-1])
     for line in "delivery describe {firehose}", "delivery describe mapping.{mapping}", "sql describe {analytics}", "sql describe {new_sql}":
         denied.run("weirctl", *scene.fill(line).split())
     assert "ListTagsForResource" in denied.run("weirctl", "sql", "scale", scene.analytics.name, "2", check=False).stderr
-    scene.run("weirctl iam least-privilege on")
-    scene.remove_later("weirctl iam least-privilege off")
     assert not [call for call in METADATA + definitions if "hush" in response(scene, unlisted, call)]
 
 
 def test_descriptions_have_no_consumers_that_are_denied(scene):
-    name, unlisted = scene.consumer.name, scene.admin.user(policy("kinesis:ListShards"))
+    name, listing = scene.consumer.name, scene.admin.user(policy(["kinesis:ListShards", "kinesis:ListStreamConsumers"]))
     denied = scene.admin.user(policy("*"), policy("kinesis:ListStreamConsumers", effect="Deny"))
     for call in *METADATA, Command("weirctl consumer list", ""), Route("GET /apps", ""):
-        wait_for(f"{call} shows it", 30, lambda call=call: name in response(scene, unlisted, call))
+        wait_for(f"{call} shows it", 30, lambda call=call: name in response(scene, listing, call))
         assert name not in response(scene, denied, call), call
     assert denied.run("weirctl", "consumer", "list", "--stream", scene.stream.name, check=False).returncode == 6
     denied.run("weirctl", "consumer", "register", scene.stream.name, "new")
@@ -227,66 +226,21 @@ def test_descriptions_have_no_consumers_that_are_denied(scene):
 # ---- least privilege ----
 
 @pytest.mark.main
-def test_least_privilege(scene):
-    admin, user = scene.admin, scene.admin.user(policy("firehose:*"))
+def test_a_firehose_stream_needs_its_target_and_function(scene):
+    user = scene.admin.user(policy("firehose:*"))
     processing = {"Enabled": True, "Processors": [{"Type": "Lambda", "Parameters": [{"ParameterName": "LambdaArn", "ParameterValue": scene.function.arn}]}]}
 
     def create():
         user.firehose.create_delivery_stream(DeliveryStreamName=unique("d"),
                                              ExtendedS3DestinationConfiguration=scene.s3 | {"ProcessingConfiguration": processing})
 
-    def losses(who):
-        return {row["Action"]: row["Allowed"] for row in admin.json("weirctl", "iam", "least-privilege", "status")["Losses"] if row["Who"] == who.name}
-
-    for number in range(100):  # the user is on a later page
-        admin.iam.create_user(UserName=f"a{number}")
-    create()
-    assert losses(user)["lambda:InvokeFunction"] == losses(user)["weir:UseTarget"] == "nowhere" and not losses(admin)
-    scene.run("weirctl iam least-privilege on")
-    scene.remove_later("weirctl iam least-privilege off")
-    assert "is on" in scene.run("weirctl iam least-privilege status")
     for verb in "use {target}", "invoke {function}":
         assert is_denied(create)
         scene.run(f"weirctl iam allow {user.name} {verb}")
         assert scene.run(f"weirctl iam explain {user.name} {verb}").startswith("allowed")
     create()
-    assert losses(user)["lambda:InvokeFunction"] == "partly"
     scene.run(f"weirctl iam revoke {user.name} invoke {{function}}")
-    scene.run("weirctl iam least-privilege off")
-    create()
-
-
-def test_losses_follow_the_policies_of_resources_keys_and_endpoints(scene):
-    admin, guest, producer = scene.admin, scene.admin.user(), scene.admin.user(policy(["firehose:*", "kms:*", "weir:*"]))
-
-    def loss(who, operation, action):
-        rows = admin.json("weirctl", "iam", "least-privilege", "status")["Losses"]
-        return [(row["Allowed"], row.get("LimitedBy")) for row in rows if (row["Who"], row["Operation"], row["Action"]) == (who, operation, action)]
-
-    redriving, putting = ("sqs:SetQueueAttributes", "sqs:SendMessage"), ("firehose:PutRecord", "kms:GenerateDataKey")
-    for who, principal in (guest.name, guest.arn), (f"role/{scene.role}", scene.role.arn):
-        assert not loss(who, *redriving)
-        scene.queue.set_policy(document([grant([ACCOUNT, principal], redriving[0], scene.queue.arn)]))
-        assert loss(who, *redriving) == [("nowhere", None)]
-        scene.dead.set_policy(document([grant(principal, redriving[1], scene.dead.arn)]))
-        assert loss(who, *redriving) == [("partly", None)]
-
-    def put():
-        producer.firehose.put_record(DeliveryStreamName=scene.encrypted_firehose.name, Record={"Data": "{}"})
-
-    key = scene.encrypted_firehose.key
-    assert not loss(producer.name, *putting)
-    admin.kms.put_key_policy(KeyId=key, Policy=document([grant(admin.arn, "kms:*")]))
-    scene.callback(admin.kms.put_key_policy, KeyId=key, Policy=document([grant(ACCOUNT, "kms:*")]))
-    assert loss(producer.name, *putting) == [("partly", key.split(":")[-1])]
-    put()
-    scene.run("weirctl iam least-privilege on")
-    scene.remove_later("weirctl iam least-privilege off")
-    assert is_denied(put)
-
-    scene.run(f"weirctl endpoint policy {scene.endpoint} {scene.file(policy('firehose:*', Principal='*'))}")
-    scene.callback(scene.run, "weirctl endpoint policy {endpoint} {endpoint_policy}")
-    assert loss(producer.name, "firehose:CreateDeliveryStream", "weir:UseTarget") == [("partly", scene.endpoint.name)]
+    assert is_denied(create)
 
 
 # ---- health ----
@@ -301,6 +255,13 @@ def test_health_says_what_it_could_not_see(scene):
 
 
 # ---- deletions and imports lift no restriction ----
+
+@pytest.fixture
+def wide_certificates(site):
+    site.admin.run("weirctl", "iam", "attach", "certificates", "WeirFullAccess")
+    yield
+    site.admin.run("weirctl", "iam", "detach", "certificates", "WeirFullAccess", check=False)
+
 
 def narrow_certificate(site, directory):
     """The name of a user whose certificate cannot create streams, and a function that tries it."""
@@ -326,21 +287,18 @@ def export_user(admin, name, directory):
 
 
 @pytest.mark.main
-def test_a_certificate_gains_nothing_by_the_deletion_of_its_user(site, tmp_path):
+def test_a_certificate_gains_nothing_by_the_deletion_of_its_user(site, wide_certificates, tmp_path):
     admin, (name, creates) = site.admin, narrow_certificate(site, tmp_path)
     said = admin.run("weirctl", "iam", "delete", name, "--force", check=False)
     assert not creates()
     assert said.returncode != 0 and f"weirctl iam certificates {name} off" in said.stderr
     assert error_of(admin.iam.delete_user, UserName=name) == "DeleteConflict"
     admin.run("weirctl", "iam", "detach", "certificates", "WeirFullAccess")
-    try:
-        admin.iam.delete_user(UserName=name)
-        assert not creates()
-    finally:
-        admin.run("weirctl", "iam", "attach", "certificates", "WeirFullAccess")
+    admin.iam.delete_user(UserName=name)
+    assert not creates()
 
 
-def test_an_imported_user_keeps_its_certificates(site, tmp_path):
+def test_an_imported_user_keeps_its_certificates(site, wide_certificates, tmp_path):
     admin, (name, creates) = site.admin, narrow_certificate(site, tmp_path)
     file = export_user(admin, name, tmp_path)
     admin.run("weirctl", "iam", "certificates", name, "off")

@@ -19,7 +19,7 @@ def bin_dir():
 
 @pytest.mark.parametrize("call", [call for call in CALLS if call.is_released], ids=str)
 def test_the_release_required_the_same(site, call):
-    with Trial(site, call) as trial:
+    with Trial(site, call, is_before_2_0=True) as trial:
         for permission in trial.required:
             trial.expect_denial(f"without {permission}", trial.exactly(without=[permission]))
         trial.expect_success(trial.exactly())

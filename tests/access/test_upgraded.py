@@ -39,9 +39,8 @@ def test_the_work_of_1_0_goes_on(bin_dir, subscribers):
         assert "user reader, policy read-orders" in said and f"secret key of target stage to postgresql://{warehouse.address}" in said
         weirctl("iam allow reader read orders")
         weirctl(f"delivery target update stage --s3 {store} --share-with {warehouse.address}")
-        assert "no likely mistakes" in weirctl("iam check").stdout
+        assert all(text not in weirctl("iam check").stdout for text in ("policy read-orders", "secret key of target"))
         assert is_denied(lambda: reader.kms.decrypt(CiphertextBlob=blob))
-        weirctl("iam least-privilege on")
 
 
 def test_the_archives_new_secret_and_a_key_only_for_kinesis(bin_dir, subscribers):

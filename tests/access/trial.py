@@ -15,7 +15,7 @@ ALLOW_ALL = {"Effect": "Allow", "Action": "*", "Resource": "*"}
 class Permission:
     action: str
     arn: str
-    is_required: bool = dataclasses.field(compare=False)  # else it only must not be denied
+    is_required: bool = dataclasses.field(compare=False)  # else it only must not be denied, as up to 1.3
     is_shared: bool = dataclasses.field(compare=False)  # the resource's policy counts
     resource: Resource = dataclasses.field(compare=False)
     context: dict = dataclasses.field(compare=False)  # condition keys that the decision must see
@@ -43,10 +43,10 @@ def context_of(need, resource, scene):
     return {"aws:ResourceTag/name": resource.tag} if resource.tag else {}
 
 
-def permissions_of(call, scene):
+def permissions_of(call, scene, is_before_2_0):
     for number, (need, name) in enumerate(call.needs()):
         is_required = {"NEED": True, "SHARED": True, "IF_TAGS": True, "KEY": True, "ALL_KEYS": True, "NOT_DENIED": False, "KEY_NOT_DENIED": False,
-                       "SHARED_NOT_DENIED": False, "TAGS_NOT_DENIED": False, "NATIVE": call.is_native}[need.how]
+                       "SHARED_NOT_DENIED": False, "TAGS_NOT_DENIED": False, "NATIVE": call.is_native}[need.how] or not is_before_2_0
         resource = scene[name]
         if need.how == "KEY_NOT_DENIED" and not resource.key:
             continue
@@ -55,12 +55,12 @@ def permissions_of(call, scene):
 
 
 class Trial(contextlib.ExitStack):
-    def __init__(self, site, call, alone=False):
+    def __init__(self, site, call, alone=False, is_before_2_0=False):
         super().__init__()
         self.site, self.call = site, call
         self.scene = site.shared if call.changes is False and not alone else self.enter_context(Scene(site))
         self.request = call.prepare(self.scene)
-        self.permissions = list(dict.fromkeys(permissions_of(call, self.scene)))
+        self.permissions = list(dict.fromkeys(permissions_of(call, self.scene, is_before_2_0)))
         self.required = [permission for permission in self.permissions if permission.is_required]
         self.lookups = [ALLOW_ALL | {"Action": action} for action in call.lookups.split()]
 

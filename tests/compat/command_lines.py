@@ -37,7 +37,7 @@ from old_programs import programs_of, releases  # noqa: E402
 from scenes import FILES, FURTHER_LINES, INDEPENDENT, WORLD, Scene, scene_of  # noqa: E402
 
 T = TypeVar("T")
-USERS = ("WeirViewer", "WeirOperator", "WeirFullAccess")  # by their policies. The last one is what a new key has
+USERS = ("WeirViewer", "WeirOperator", "WeirFullAccess")  # by their policies
 JSON, TERMINAL = "with --json", "on a terminal"  # both by an administrator
 QUESTION = "[y/N]"
 INVALID, DENIED = 2, 6  # exit codes
@@ -69,10 +69,8 @@ class Side:
         self.type(WORLD, JSON)
 
     def user_with(self, policy: str) -> dict[str, str]:
-        is_default = policy == USERS[-1]
-        key = self.cluster.json("weirctl", "key", "create", policy, *([] if is_default else ["--no-policy"]))
-        if not is_default:
-            self.cluster.run("weirctl", "iam", "attach", policy, policy)
+        key = self.cluster.json("weirctl", "key", "create", policy, "--no-policy")
+        self.cluster.run("weirctl", "iam", "attach", policy, policy)
         env = {name: value for name, value in self.env.items() if name not in ("WEIR_CERT", "WEIR_KEY")}
         env |= {"AWS_ACCESS_KEY_ID": key["access_key_id"], "AWS_SECRET_ACCESS_KEY": key["secret_access_key"],
                 "WEIR_ACCESS_KEY_ID": key["access_key_id"], "WEIR_SECRET_ACCESS_KEY": key["secret_access_key"]}

@@ -196,6 +196,7 @@ class AccessKeys:
 
     def store(self, cluster):
         made = [cluster.json("weirctl", "key", "create", "--name", name) for name in ("enabled", "disabled")]
+        cluster.run("weirctl", "iam", "attach", "enabled", "WeirFullAccess", check=False)  # the first releases have no policies
         self.enabled, self.disabled = ((key["access_key_id"], key["secret_access_key"]) for key in made)
         cluster.run("weirctl", "key", "disable", self.disabled[0])
         session = json.loads(cluster.run("weirctl", "key", "session", "--json").stdout)

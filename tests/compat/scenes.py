@@ -159,7 +159,7 @@ SCENES = (
           edits=(("^", ". ./key.env; "),)),
     Scene("iam suggest", edits=(("billing", "WeirFullAccess"),)),
     Scene("iam revoke ", before="weirctl iam allow billing read orders"),
-    Scene("iam (delete|detach)", "billing", "weirctl key create billing"),
+    Scene("iam (delete|detach)", "billing", "weirctl key create billing; weirctl iam attach billing WeirFullAccess"),
     Scene("iam provider create", "staff"),
     Scene("iam provider delete", "staff", 'weirctl iam provider create "https://$NOBODY/realms/staff" --audience weir --keys jwks.json'),
     Scene("iam import", before="weirctl iam export >iam.json"),

@@ -161,7 +161,7 @@ def viewers_and_operators_get_no_records(world):
     listed = keeper.run("weirctl key list")
     expect(keeper.key[0] in listed and world.root[0] not in listed, listed)
     keeper.run("weirctl key create --name keeper")
-    keeper.fails("weirctl key create --name nobody", says="no user", code=3)  # it would get WeirFullAccess
+    keeper.fails("weirctl key create --name nobody", says="no user", code=3)  # that takes iam:CreateUser
     keeper.fails("weirctl topic describe news", says="sns:GetTopicAttributes")
 
 
@@ -365,7 +365,6 @@ def main():
     with_boto3()
     with Cluster(options.bin, controllers=1, console=True, settings=["loops=2"]) as cluster:
         world = World(cluster)
-        world.weirctl("iam", "detach", "certificates", "WeirFullAccess")  # workers need no policy
         for name, word in (("orders", "public"), ("secret", "classified")):
             cluster.create(name, 1)
             cluster.run("weir", "put", name, stdin=json.dumps({"word": word}) + "\n")

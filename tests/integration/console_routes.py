@@ -224,7 +224,7 @@ def tour_topics(world, t):
 
 def tour_access(world, t):
     who, grant = {"who": "clerk"}, {"verb": "put", "resource": "payroll"}
-    key = t("POST /keys", name="clerk", no_policy=True)["result"]
+    key = t("POST /keys", name="clerk")["result"]
     t("POST /identities/:who/allow", **who, **grant)
     t("GET /identities/:who", has("payroll"), **who)
     t("GET /identities/:who/explain", has("'allowed'"), **who, **grant)

@@ -164,6 +164,9 @@ def only_readers_say_where_a_stream_is_delivered(world):
     firehose = world.client("firehose", world.user("fay"))
     world.weirctl("iam", "attach", "fay", "AmazonKinesisFirehoseFullAccess")
     world.weirctl("delivery", "target", "create", "lake", "--folder", world.cluster.dir)
+    world.client("iam").put_user_policy(UserName="fay", PolicyName="target", PolicyDocument=json.dumps({"Statement": {
+        "Effect": "Allow", "Action": "weir:UseTarget", "Resource": "*"}}))
+    world.weirctl("iam", "allow", "fay", "use", "lake")
     role, stream = "arn:aws:iam::000000000000:role/lake", f"arn:aws:kinesis:us-east-1:000000000000:stream/{ORDERS}"
     new = {"DeliveryStreamName": "copy", "KinesisStreamSourceConfiguration": {"KinesisStreamARN": stream, "RoleARN": role},
            "ExtendedS3DestinationConfiguration": {"RoleARN": role, "BucketARN": "arn:aws:s3:::raw"}}
@@ -175,6 +178,7 @@ def only_readers_say_where_a_stream_is_delivered(world):
                     DestinationId="destinationId-000000000001", ExtendedS3DestinationUpdate={"BucketARN": "arn:aws:s3:::hers"})
     expect("kinesis:Get" in error["Message"], str(error))
     firehose.delete_delivery_stream(DeliveryStreamName="copy")
+    world.weirctl("iam", "revoke", "fay", "use", "lake")
 
 
 def a_targets_keys_go_only_where_they_may_be_passed(world):
@@ -204,6 +208,7 @@ def a_streams_policy_binds_native_clients_however_it_is_indented(world):
     def reads():
         return world.cluster.run("weir", "get", CLICKS, "--quiet", env=certificate(world.cluster), check=False).returncode == 0
 
+    world.weirctl("iam", "attach", "certificates", "WeirFullAccess")
     for indent in ("", "    "):
         kinesis.put_resource_policy(ResourceARN=arn, Policy=indent + policy)
         wait_until(lambda: not reads(), 20, f"a native client reads, though a policy that begins with '{indent}' denies it")
@@ -223,6 +228,7 @@ def native_clients_have_the_same_rights(world):
     def native(*words, **more):
         return world.cluster.run(*words, env=env, **more)
 
+    world.weirctl("iam", "attach", "certificates", "WeirFullAccess")
     native("weir", "put", ORDERS, "--quiet", stdin="1\n2\n")
     world.weirctl("iam", "detach", "certificates", "WeirFullAccess")
     expect(native("weir", "put", ORDERS, "--quiet", "--give-up", "2s", check=False, stdin="3\n").returncode != 0, "app may still put")
@@ -522,11 +528,13 @@ def the_log_says_who_did_what(world):
 
 
 def doors(world):
+    world.weirctl("iam", "attach", "certificates", "WeirFullAccess")
     doors_say_who_came_by_them(world, ORDERS, refused, put)
     native_clients_come_by_doors_too(world, ORDERS, certificate(world.cluster))
 
 
 def keys_of_streams(world):
+    world.weirctl("iam", "attach", "certificates", "WeirFullAccess")
     a_key_of_ones_own_needs_a_right(world, CLICKS, refused, put, certificate(world.cluster))
 
 

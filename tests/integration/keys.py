@@ -14,7 +14,7 @@ from cluster import Cluster, arguments_of, expect, run_all, wait_until
 
 
 def create(cluster, name):
-    return cluster.json("weirctl", "key", "create", "--name", name)
+    return cluster.json("weirctl", "key", "create", name, "--policy", "WeirFullAccess")
 
 
 def keys(cluster):

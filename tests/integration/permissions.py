@@ -43,7 +43,6 @@ def create_table(world, name, **more):
 
 def a_worker_that_may_not_read_gets_and_keeps_no_lease(world):
     world.weirctl("iam", "allow", "certificates", "read", ORDERS, "--app", "billing")
-    world.weirctl("iam", "detach", "certificates", "WeirFullAccess")
     said = native(world, "weir", "consume", "billing", f"{ORDERS},{CLICKS}")
     expect(said.returncode == 6 and f"stream/{CLICKS}" in said.stderr, str(said))
 

@@ -227,7 +227,6 @@ def permissions_are_granted_by_verbs(c):
     c.create("guarded", 1)
     q, other, over = Queue(c, "mine"), Queue(c, "theirs"), Queue(c, "guarded/mine")
     user = dict(c.env, WEIR_CERT=os.path.join(c.dir, "certs/user.crt"), WEIR_KEY=os.path.join(c.dir, "certs/user.key"))
-    c.run("weirctl", "iam", "detach", "certificates", "WeirFullAccess")
     for verb, queue, *command in (("send", q, "send"), ("receive", q, "receive", "--delete"), ("manage-queue", q, "set", "--delay", "1"),
                                   ("receive", over, "receive", "--delete")):
         queue.fails(6, "", *command, env=user)

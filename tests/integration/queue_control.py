@@ -154,7 +154,6 @@ def a_queue_changes_its_key(bin_dir):
 def native_clients_need_the_permissions_of_sqs_and_kinesis(bin_dir):
     with Cluster(bin_dir, controllers=1) as c:
         c.run("weirctl", "iam", "attach", "admin", "AdministratorAccess")
-        c.run("weirctl", "iam", "detach", "certificates", "WeirFullAccess")
         c.create("orders", 1)
         c.run("weir", "queue", "create", "dead")
         iam, user, granted = World(c).client("iam"), certificate(c), []
@@ -167,7 +166,7 @@ def native_clients_need_the_permissions_of_sqs_and_kinesis(bin_dir):
                 iam.put_group_policy(GroupName="certificates", PolicyName="queues", PolicyDocument=policy(*granted))
             return c.run("weir", "queue", *command.split(), env=user).stdout
 
-        needs("create jobs --dead-letter dead --receives 3", ("sqs:CreateQueue", "jobs"))
+        needs("create jobs --dead-letter dead --receives 3", ("sqs:CreateQueue", "jobs"), ("sqs:SendMessage", "dead"))
         needs("create orders/work", ("kinesis:CreateQueue", "queue/*"), ("kinesis:AssociateStreamsWithQueue", "stream/orders"))
         needs("describe jobs", ("sqs:GetQueueAttributes", "*"))
         needs("set jobs --visibility 1m", ("sqs:SetQueueAttributes", "jobs"))

@@ -97,8 +97,6 @@ TYPED = [
     Typed("docs/operating/archive.md", "mkdir"),
     Typed("docs/operating/archive.md", "weirctl archive status", settles=True),
     Typed("docs/operating/install.md", "weirctl health", ready="weirctl health"),
-    Typed("docs/operating/install.md", "weirctl iam least-privilege"),
-    Typed("docs/operating/iam.md", "weirctl iam least-privilege"),
     Typed("docs/operating/membership.md", "weirctl stream create"),
     Typed("docs/operating/membership.md", "weirctl broker list", settles=True),
     Typed("docs/operating/operations.md", "weirctl stream create"),

@@ -116,7 +116,7 @@ def test_a_profile_with_an_access_key(shell, admin, stream):
 
 
 def test_a_profile_takes_an_exported_key(shell, stream):
-    shell(f""". ./env; eval "$(weirctl key create {stream} --export)"; WEIR_CERT= WEIR_KEY= weir profile create exported""")
+    shell(f""". ./env; eval "$(weirctl key create {stream} --allow read:{stream} --export)"; WEIR_CERT= WEIR_KEY= weir profile create exported""")
     assert stream in shell("weir stream list --profile exported")
     assert "neither a certificate nor" in shell(". ./env; WEIR_CERT= WEIR_KEY= weir profile create nobody 2>&1")
 

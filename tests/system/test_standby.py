@@ -180,6 +180,7 @@ def test_a_drill_disturbs_nothing_and_a_takeover_ends_it(sites, subscriber, tmp_
     a.local("start", "archivist-1")
     user = b.env | {"WEIR_CERT": f"{b.dir}/certs/user.crt", "WEIR_KEY": f"{b.dir}/certs/user.key"}
     assert b.run("weir", "get", "orders", "--timeout", "2s", env=user, check=False).stdout == ""
+    sites.ctl(a, "iam allow certificates read orders")
     assert a.run("weir", "get", "orders", env=user | {"WEIR_BOOTSTRAP": a.env["WEIR_BOOTSTRAP"]}).stdout
     sites.wait(a, "the primary shows the result", lambda: [site["last_drill"] for site in sites.status(a)["sites"]] == [drill["last_drill"]])
     sites.cut_power(b)  # it stays a drill

@@ -21,7 +21,6 @@ def lake(admin, tmp_path_factory):
         admin.run("weirctl", "team", "set", team, "--prefix", f"{team}-", "--shards", "50")
         (folder / team).mkdir()
         admin.run("weirctl", "delivery", "target", "create", f"{team}-lake", "--folder", str(folder / team))
-    admin.run("weirctl", "iam", "least-privilege", "on")
     admin.cluster.create("ads-clicks", 1)
     admin.kinesis.put_record(StreamName="ads-clicks", PartitionKey="k", Data="secret")
     admin.sqs.send_message(QueueUrl=admin.sqs.create_queue(QueueName="ads-jobs")["QueueUrl"], MessageBody="secret")

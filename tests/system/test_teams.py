@@ -242,18 +242,13 @@ def test_the_manuals_grants_keep_a_team_within_its_quotas(admin):
     for call, arguments in ((create_stream, {"StreamName": outside, "ShardCount": 1}),
                             (owner.sqs.create_queue, {"QueueName": f"{outside}-more"}), (owner.sns.create_topic, {"Name": outside})):
         assert "not authorized" in rejection(call, **arguments)
-    assert not redrive_to(outside) and not redrive_to(f"{own}-dead")
-    admin.run("weirctl", "iam", "least-privilege", "on")
-    try:
-        wait_for("another's queue takes no dead letters", 30,  # only a new one is judged
-                 lambda: not redrive_to(f"{own}-dead") and "not authorized" in str(redrive_to(outside)))
-    finally:
-        admin.run("weirctl", "iam", "least-privilege", "off")
+    assert not redrive_to(f"{own}-dead") and "not authorized" in str(redrive_to(outside))
 
 
 def test_a_client_cannot_pass_its_stream_off_as_one_of_firehose(admin, tmp_path):
     team, cluster = Team(admin, "--shards", "1"), admin.cluster
     cluster_id = uuid.UUID(cluster.json("weirctl", "cluster", "status")["cluster"])
+    cluster.run("weirctl", "iam", "allow", "certificates", "manage", "firehose.mine")
     cert, key = certificate(str(tmp_path), f"{cluster.dir}/certs", "ann", f"spiffe://{cluster_id}/user/ann")
     port = re.search(r"^listen-port = (\d+)$", pathlib.Path(cluster.dir, cluster.active_controller(), "config").read_text(), re.M)[1]
     tag, for_firehose = field(44, field(1, "team") + field(2, team.name)), field(280, 1)

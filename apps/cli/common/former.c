@@ -9,9 +9,8 @@ static bool takes_time(const struct command *command, const char *name)
     return strcmp(value, "TIME") == 0 || strcmp(value, "POSITION") == 0;
 }
 
-static void make_argument(struct args *args, size_t option)
+static void remove_option(struct args *args, size_t option)
 {
-    args->words[args->word_count++] = args->values[option];
     size_t after = --args->given_count - option;
     memmove(args->given + option, args->given + option + 1, after * sizeof(args->given[0]));
     memmove(args->values + option, args->values + option + 1, after * sizeof(args->values[0]));
@@ -34,7 +33,10 @@ void former_respell(struct program *program, const struct command *command)
             program->until_what = program->to_what;
         } else if (strcmp(name, "--name") == 0 && command->run == run_key_create &&
                    args->word_count == command_name_words(command)) {
-            make_argument(args, i);
+            args->words[args->word_count++] = args->values[i];
+            remove_option(args, i);
+        } else if (strcmp(name, "--no-policy") == 0 && command->run == run_key_create) {
+            remove_option(args, i); /* program->no_policy still has it */
         }
     }
 }

@@ -19,6 +19,7 @@ static const struct command_option other_spellings[] = {
     {"--to TIME", "--until TIME, except where --to names a queue"},
     {"set", "update: either word works for the other, as in 'weir queue set'"},
     {"key create --name USER", "key create USER"},
+    {"key create --no-policy", "key create, for a user that must be new and gets no policy"},
     {NULL, NULL},
 };
 

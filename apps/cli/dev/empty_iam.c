@@ -79,7 +79,6 @@ static bool stays(const struct sweep *s, const struct node *entry, const char *p
         "&UserName=" DEV_USER,
         "&UserName=" DEV_USER "&PolicyArn=" DEV_POLICY,
         "&GroupName=" RIGHTS_CERTIFICATES,
-        "&GroupName=" RIGHTS_CERTIFICATES "&PolicyArn=" MANAGED_POLICY "WeirFullAccess",
     };
     for (size_t i = 0; i < sizeof(initial) / sizeof(*initial); i++) {
         if (strcmp(parameters, initial[i]) == 0) {

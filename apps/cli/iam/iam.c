@@ -7,6 +7,7 @@
 
 #include "apps/cli/common/print.h"
 #include "apps/cli/iam/iam.h"
+#include "base/cleanup.h"
 #include "base/url.h"
 #include "lib/iam/rights/rights.h"
 
@@ -231,50 +232,115 @@ int run_iam_revoke_sessions(struct program *program, const char *const *words)
     return code;
 }
 
-/* False if that is unknown: a caller may attach a policy without permission to read it. */
-static bool is_policy_missing(struct program *program, const char *arn)
+/* ---- the user of a new key ---- */
+
+/* Like iam_ask(), but prints nothing. Returns HTTP's status, or 0 if there is no answer. */
+static unsigned ask_quietly(const struct program *program, struct form_text *form,
+                            struct arena *arena, const struct node **out)
+{
+    struct weir_rights_answer *answer = NULL;
+    unsigned http = 0;
+    if (!form->failed && buf_append(&form->text, "", 1) == STATUS_OK &&
+        weir_rights(program->client, (const char *)form->text.data, program->timeout_ms, &answer,
+                    &(struct weir_error){0}) == WEIR_OK &&
+        node_parse(arena, arena_copy(arena, bytes_of_string(answer->json)), 32, out,
+                   &(struct error){0}) == STATUS_OK) {
+        http = answer->http;
+    }
+    weir_rights_answer_free(answer);
+    buf_release(&form->text);
+    return http;
+}
+
+const struct node *iam_policies_of(const struct program *program, const struct who *who,
+                                   struct arena *arena)
 {
     struct form_text form = {0};
-    struct weir_error error;
-    struct weir_rights_answer *answer = NULL;
-    form_add(&form, "Action", "GetPolicy");
-    form_add(&form, "PolicyArn", arn);
-    bool is_missing = !form.failed && buf_append(&form.text, "", 1) == STATUS_OK &&
-                      weir_rights(program->client, (const char *)form.text.data,
-                                  program->timeout_ms, &answer, &error) == WEIR_OK &&
-                      answer->http == 404;
-    weir_rights_answer_free(answer);
-    buf_release(&form.text);
-    return is_missing;
+    const struct node *root = NULL;
+    form_add(&form, "Action", "ShowPolicies");
+    form_add(&form, "Kind", who->kind);
+    form_add(&form, who->parameter, who->name);
+    return ask_quietly(program, &form, arena, &root) == 200 ? node_get(root, "Policies") : NULL;
+}
+
+/* A caller may attach a policy without permission to read it, so only a 404 says that it is missing. */
+static int check_policy(struct program *program, struct arena *arena, char arn[704])
+{
+    struct form_text form = {0};
+    const struct node *root;
+    int code = find_policy(program, arena, program->policy, arn);
+    bool is_missing = arn[0] == '\0';
+    if (strcmp(arn, program->policy) == 0) {
+        form_add(&form, "Action", "GetPolicy");
+        form_add(&form, "PolicyArn", arn);
+        is_missing = ask_quietly(program, &form, arena, &root) == 404;
+    }
+    return code == EXIT_CODE_OK && is_missing
+               ? program_fail(program, WEIR_NOT_FOUND, "there is no policy %s", program->policy)
+               : code;
+}
+
+/* Each --allow VERB:NAME. */
+static int allow_all(struct program *program, const char *user, bool is_dry_run,
+                     struct arena *arena)
+{
+    const char *app = program->app, *grant;
+    bool has_read = false;
+    int code = EXIT_CODE_OK;
+    for (size_t i = 0;
+         code == EXIT_CODE_OK && (grant = args_given(&program->args, "--allow", i)) != NULL; i++) {
+        const char *colon = strchr(grant, ':');
+        if (colon == NULL) {
+            return program_fail(program, WEIR_INVALID,
+                                "--allow takes VERB:NAME, such as put:orders, not '%s'", grant);
+        }
+        const char *words[] = {
+            user, (const char *)arena_copy(arena, bytes_of(grant, (size_t)(colon - grant))).data,
+            colon + 1};
+        if (arena->failed) {
+            return program_fail(program, WEIR_NO_MEMORY, "out of memory");
+        }
+        program->app = strcmp(words[1], "read") == 0 ? app : NULL;
+        has_read |= program->app != NULL;
+        code = iam_allow(program, words, is_dry_run);
+        program->app = app;
+    }
+    return code == EXIT_CODE_OK && app != NULL && !has_read
+               ? program_fail(program, WEIR_INVALID, "--app needs --allow read:STREAM")
+               : code;
+}
+
+static int create_user(struct program *program, const char *name, struct arena *arena)
+{
+    struct form_text form = {0};
+    const struct node *root;
+    const struct who who = {"User", "UserName", name};
+    if (!program->no_policy && iam_policies_of(program, &who, arena) != NULL) {
+        return EXIT_CODE_OK; /* it exists */
+    }
+    form_begin(&form, "Create", &who, "");
+    return iam_ask(program, &form, arena, &root);
 }
 
 int iam_make_user(struct program *program, const char *name)
 {
-    char arn[704] = "";
-    const char *words[] = {name, arn};
-    struct arena arena = {0};
-    struct form_text form = {0};
-    const struct node *root;
+    AUTO(arena_release) struct arena arena = {0};
+    char arn[704] = "", user[256];
     bool json = program->json;
-    if (program->policy == NULL && !program->no_policy) {
-        return EXIT_CODE_OK;
-    }
+    (void)snprintf(user, sizeof(user), "user/%s", name); /* "certificates" alone means the group */
     program->json = false;
-    int code =
-        program->policy == NULL ? EXIT_CODE_OK : find_policy(program, &arena, program->policy, arn);
-    if (code == EXIT_CODE_OK && program->policy != NULL &&
-        (arn[0] == '\0' ||
-         (strcmp(arn, program->policy) == 0 && is_policy_missing(program, arn)))) {
-        code = program_fail(program, WEIR_NOT_FOUND, "there is no policy %s", program->policy);
-    } else if (code == EXIT_CODE_OK) {
-        form_add(&form, "Action", "CreateUser");
-        form_add(&form, "UserName", name);
-        code = iam_ask(program, &form, &arena, &root);
+    int code = allow_all(program, user, true, &arena);
+    if (code == EXIT_CODE_OK && program->policy != NULL) {
+        code = check_policy(program, &arena, arn);
+    }
+    if (code == EXIT_CODE_OK && (program->policy != NULL || program->no_policy ||
+                                 args_given(&program->args, "--allow", 0) != NULL)) {
+        code = create_user(program, name, &arena);
     }
     if (code == EXIT_CODE_OK && program->policy != NULL) {
-        code = run_iam_attach(program, words);
+        code = run_iam_attach(program, (const char *[]){user, arn});
     }
+    code = code == EXIT_CODE_OK ? allow_all(program, user, false, &arena) : code;
     program->json = json;
-    arena_release(&arena);
     return code;
 }

@@ -19,9 +19,16 @@ struct who iam_who(const char *text);
 void form_begin(struct form_text *form, const char *before, const struct who *who,
                 const char *after);
 
-/* The user whose first key is made, when --policy or --no-policy says what it is to have: without
- * them the controllers make it, with WeirFullAccess. */
+/* Before a key is made: creates its user if --allow, --policy or --no-policy is given, and grants what
+ * they name. Without them the controllers create the user. Returns the exit code. */
 int iam_make_user(struct program *program, const char *name);
+
+/* weirctl iam allow. A dry run only checks the words: WHO, VERB and NAME. */
+int iam_allow(struct program *program, const char *const *words, bool is_dry_run);
+
+/* The list of all policies that apply to somebody, in the arena. NULL: the cluster did not tell. */
+const struct node *iam_policies_of(const struct program *program, const struct who *who,
+                                   struct arena *arena);
 
 /* "-" is standard input. IO, NO_MEMORY, with a sentence. */
 NODISCARD enum status iam_read_file(const struct program *program, const char *path,

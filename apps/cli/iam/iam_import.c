@@ -113,7 +113,6 @@ static void warn_of_kept(const struct import *import, const struct who *who, con
                   import->program->name, who->kind, who->name, what, value);
 }
 
-/* Such as WeirFullAccess, which a new cluster attaches by itself. */
 static void warn_of_differences(struct import *import, const struct who *who,
                                 const struct node *row, const struct node *there)
 {

@@ -20,6 +20,7 @@ static const struct verb {
     const char *stream, *consumer, *application, *cluster;
     const char *queue, *stream_queue, *asked_of_stream_queue; /* of the verbs for queues */
     const char *topic, *target, *function, *delivery;
+    const char *lists; /* only for the name "*", because they show every name */
     const char *keys; /* only through a service: the KMS API would open what applications encrypt */
     bool is_team;     /* team_policy.h writes its policy */
 } verbs[] = {
@@ -32,9 +33,9 @@ static const struct verb {
      "\"kinesis:DescribeStream\", \"kinesis:DescribeStreamSummary\", "
      "\"kinesis:RegisterStreamConsumer\", \"kinesis:ListStreamConsumers\"",
      "\"kinesis:SubscribeToShard\", \"kinesis:DescribeStreamConsumer\"", "\"weir:*Application\"",
-     .cluster = "\"cloudwatch:PutMetricData\", \"weir:DescribeCluster\"", .keys = DECRYPT},
+     .cluster = "\"cloudwatch:PutMetricData\", \"weir:DescribeStatus\"", .keys = DECRYPT},
     {"manage", "kinesis:UpdateShardCount", "\"kinesis:*\"", "\"kinesis:*\"",
-     .cluster = "\"kinesis:ListStreams\", \"kinesis:DescribeLimits\", \"weir:DescribeCluster\"",
+     .cluster = "\"kinesis:ListStreams\", \"kinesis:DescribeLimits\", \"weir:DescribeStatus\"",
      .keys = ENCRYPT ", " DECRYPT},
     {"send", "sqs:SendMessage", .keys = ENCRYPT ", " DECRYPT,
      .queue = "\"sqs:SendMessage\", \"sqs:GetQueueUrl\", \"sqs:GetQueueAttributes\""},
@@ -45,15 +46,15 @@ static const struct verb {
                      "\"kinesis:UpdateQueueRecordsVisibility\", \"kinesis:DescribeQueue\"",
      .asked_of_stream_queue = "kinesis:ReceiveQueueRecords"},
     {"manage-queue", "sqs:SetQueueAttributes",
-     .cluster = "\"sqs:ListQueues\", \"kinesis:ListQueues\"", .keys = ENCRYPT ", " DECRYPT,
+     .lists = "\"sqs:ListQueues\", \"kinesis:ListQueues\"", .keys = ENCRYPT ", " DECRYPT,
      .queue = "\"sqs:*\"", .stream_queue = "\"kinesis:*\"",
      .asked_of_stream_queue = "kinesis:UpdateQueue"},
     {"publish", "sns:Publish", .keys = ENCRYPT ", " DECRYPT,
      .topic = "\"sns:Publish\", \"sns:GetTopicAttributes\""},
-    {"subscribe", "sns:Subscribe", .keys = DECRYPT,
+    {"subscribe", "sns:Subscribe", .keys = ENCRYPT ", " DECRYPT,
      .topic = "\"sns:Subscribe\", \"sns:ConfirmSubscription\", \"sns:GetTopicAttributes\", "
               "\"sns:GetSubscriptionAttributes\""},
-    {"manage-topic", "sns:SetTopicAttributes", .cluster = "\"sns:ListTopics\"",
+    {"manage-topic", "sns:SetTopicAttributes", .lists = "\"sns:ListTopics\"",
      .keys = ENCRYPT ", " DECRYPT, .topic = "\"sns:*\""},
     {"deliver", "firehose:PutRecordBatch", .keys = ENCRYPT,
      .delivery = "\"firehose:PutRecord\", \"firehose:PutRecordBatch\", "
@@ -202,6 +203,9 @@ static const char *write_policy(const struct program *program, const struct verb
     if (verb->cluster != NULL) {
         add_statement(&s, verb->cluster, bytes_of_string("\"*\""));
     }
+    if (verb->lists != NULL && strcmp(stream, "*") == 0) {
+        add_statement(&s, verb->lists, bytes_of_string("\"*\""));
+    }
     if (verb->keys != NULL) {
         add_statement(
             &s, verb->keys,
@@ -267,30 +271,15 @@ static void warn_of_missing(const struct program *program, const struct verb *ve
 static const struct node *get_policy(const struct program *program, const struct who *who,
                                      const char *name, struct arena *arena)
 {
-    struct form_text form = {0};
-    struct weir_rights_answer *answer = NULL;
-    struct weir_error error;
-    struct error bad;
-    const struct node *root = NULL, *document = NULL;
-    form_add(&form, "Action", "ShowPolicies");
-    form_add(&form, "Kind", who->kind);
-    form_add(&form, who->parameter, who->name);
-    if (!form.failed && buf_append(&form.text, "", 1) == STATUS_OK &&
-        weir_rights(program->client, (const char *)form.text.data, program->timeout_ms, &answer,
-                    &error) == WEIR_OK &&
-        node_parse(arena, arena_copy(arena, bytes_of_string(answer->json)), 32, &root, &bad) ==
-            STATUS_OK) {
-        NODE_FOR_EACH(policy, node_get(root, "Policies"))
-        {
-            struct bytes text = bytes_of_string(iam_member(arena, policy, "PolicyDocument"));
-            if (strcmp(iam_member(arena, policy, "PolicyName"), name) == 0 &&
-                node_parse(arena, text, 16, &document, &bad) != STATUS_OK) {
-                document = NULL;
-            }
+    const struct node *document = NULL;
+    NODE_FOR_EACH(policy, iam_policies_of(program, who, arena))
+    {
+        struct bytes text = bytes_of_string(iam_member(arena, policy, "PolicyDocument"));
+        if (strcmp(iam_member(arena, policy, "PolicyName"), name) == 0 &&
+            node_parse(arena, text, 16, &document, &(struct error){0}) != STATUS_OK) {
+            document = NULL;
         }
     }
-    weir_rights_answer_free(answer);
-    buf_release(&form.text);
     return document;
 }
 
@@ -317,7 +306,7 @@ static void warn_of_dropped(const struct program *program, const char *name,
     }
 }
 
-int run_iam_allow(struct program *program, const char *const *words)
+int iam_allow(struct program *program, const char *const *words, bool is_dry_run)
 {
     const struct verb *verb = find_verb(words[1]);
     const char *tables = program->delivery.table;
@@ -351,29 +340,35 @@ int run_iam_allow(struct program *program, const char *const *words)
         return program_fail(program, WEIR_INVALID,
                             "--app and --table apply only to read, not to %s", verb->name);
     }
+    const char *document = NULL;
+    int code = EXIT_CODE_OK;
+    if (verb->is_team) {
+        code = team_policy_write(program, words[2], &arena, &document);
+    } else {
+        document = write_policy(program, verb, words[2], queue_id, &arena);
+    }
+    if (code != EXIT_CODE_OK || is_dry_run) {
+        arena_release(&arena);
+        return code;
+    }
     write_policy_name(verb, words[2], name);
     const struct node *before = get_policy(program, &who, name, &arena);
-    const char *document = NULL;
-    if (!verb->is_team) {
-        document = write_policy(program, verb, words[2], queue_id, &arena);
-    } else {
-        int written = team_policy_write(program, words[2], &arena, &document);
-        if (written != EXIT_CODE_OK) {
-            arena_release(&arena);
-            return written;
-        }
-    }
     form_begin(&form, "Put", &who, "Policy");
     form_add(&form, "PolicyName", name);
     form_add(&form, "PolicyDocument", document);
     form.failed = form.failed || arena.failed;
-    int code = iam_ask(program, &form, &arena, &root);
+    code = iam_ask(program, &form, &arena, &root);
     if (code == EXIT_CODE_OK) {
         warn_of_dropped(program, name, before, document, &arena);
         warn_of_missing(program, verb, words[2]);
     }
     arena_release(&arena);
     return code;
+}
+
+int run_iam_allow(struct program *program, const char *const *words)
+{
+    return iam_allow(program, words, false);
 }
 
 int run_iam_revoke(struct program *program, const char *const *words)

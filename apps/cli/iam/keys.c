@@ -6,6 +6,7 @@
 #include "apps/cli/common/program.h"
 #include "apps/cli/common/text.h"
 #include "apps/cli/iam/iam.h"
+#include "base/cleanup.h"
 
 static void key_fields(struct json *json, const struct weir_key *key)
 {
@@ -19,6 +20,20 @@ static void key_fields(struct json *json, const struct weir_key *key)
     json_bool(json, "enabled", key->enabled);
     json_number(json, "created_ms", key->created_ms);
     json_string(json, "created", created);
+}
+
+static void tell_how_to_grant(const struct program *program, const char *user)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    const struct node *policies =
+        iam_policies_of(program, &(struct who){"User", "UserName", user}, &arena);
+    if (policies != NULL && policies->first == NULL) {
+        (void)fprintf(stderr,
+                      "The user %s may do nothing yet. Grant what it needs, for example:\n"
+                      "  weirctl iam allow %s put STREAM\n"
+                      "  weirctl iam allow %s read STREAM --app APP\n",
+                      user, user, user);
+    }
 }
 
 int run_key_create(struct program *program, const char *const *words)
@@ -47,6 +62,8 @@ int run_key_create(struct program *program, const char *const *words)
         (void)fprintf(stderr, "Save the secret now: it cannot be shown again.\n");
     }
     explicit_bzero(&key, sizeof(key));
+    (void)fflush(stdout); /* the secret comes first */
+    tell_how_to_grant(program, words[0]);
     return code;
 }
 

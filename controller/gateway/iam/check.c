@@ -4,6 +4,7 @@
 
 #include "base/cleanup.h"
 #include "controller/gateway/iam/internal.h"
+#include "lib/access/implied.h"
 
 enum { FINDINGS_MAX = 1000 };
 
@@ -117,6 +118,51 @@ static void check_old_keys(struct checking *c, const Weir__RightsDocument *docum
     }
 }
 
+/* Up to 1.3, the verbs read and manage included weir:DescribeCluster. */
+static void check_old_status(struct checking *c, const Weir__RightsDocument *document)
+{
+    if ((strncmp(document->name, "read-", strlen("read-")) == 0 ||
+         strncmp(document->name, "manage-", strlen("manage-")) == 0) &&
+        strstr(document->text, "\"weir:DescribeCluster\"], \"Resource\": \"*\"}") != NULL) {
+        tell(
+            c, "",
+            "an earlier release wrote this policy: its weir:DescribeCluster shows the quotas, sizes and findings of all teams. Run the same `weirctl iam allow` again");
+    }
+}
+
+static void check_implied(struct checking *c, const Weir__RightsRow *row,
+                          const Weir__RightsDocument *document)
+{
+    if (strcmp(document->name, IMPLIED_POLICY) != 0) {
+        return;
+    }
+    bool has_all = texts_have(row->attached, row->n_attached, RIGHTS_BUILTIN_ARN "WeirFullAccess");
+    struct bytes text = arena_format(
+        c->call->arena,
+        "the upgrade wrote this policy: it keeps the actions that needed no Allow up to 1.3. Grant those that are needed, then run: weirctl iam detach %s/%s " IMPLIED_POLICY
+        "%s",
+        kind_facts[row->kind].lower, row->name,
+        has_all ? ". It also has WeirFullAccess, which 1.3 attached by default" : "");
+    tell(c, document->text, text.data == NULL ? "" : (const char *)text.data);
+}
+
+static void check_earlier_certificates(struct checking *c, const Weir__RightsRow *group)
+{
+    enum { NAMES_SHOWN = 50 };
+    if (group->certificates_before_ms == 0 || group->n_attached + group->n_documents == 0) {
+        return;
+    }
+    struct bytes text = bytes_of_string(
+        "its policies apply to every user certificate from before the upgrade to 2.0, and to new ones with these names, which the cluster has seen in such a certificate:");
+    for (size_t i = 0; text.data != NULL && i < group->n_certificate_names && i <= NAMES_SHOWN;
+         i++) {
+        text = arena_format(c->call->arena, "%s %s", (const char *)text.data,
+                            i < NAMES_SHOWN ? group->certificate_names[i] : "...");
+    }
+    c->where = "group " RIGHTS_EARLIER_CERTIFICATES;
+    tell(c, "", text.data == NULL ? "" : (const char *)text.data);
+}
+
 static void check_row(struct checking *c, const Weir__RightsRow *row)
 {
     bool has_names = row->kind != POLICY && row->kind != DOOR;
@@ -131,7 +177,10 @@ static void check_row(struct checking *c, const Weir__RightsRow *row)
                                   : IAM_INLINE);
         check_old_reading(c, row->documents[i]);
         check_old_keys(c, row->documents[i]);
+        check_old_status(c, row->documents[i]);
+        check_implied(c, row, row->documents[i]);
     }
+    check_earlier_certificates(c, row);
     if (row->trust[0] != '\0') {
         struct bytes where = arena_format(c->call->arena, "role %s, trust policy", row->name);
         check(c, where.data == NULL ? "" : (const char *)where.data, row->trust, IAM_TRUST);

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "controller/gateway/iam/internal.h"
+#include "lib/access/implied.h"
 
 enum {
     ATTACHED_MAX = 10,
@@ -59,12 +60,12 @@ void document_put(struct iam_call *call, Weir__RightsRow *row, const char *name,
 
 /* ---- inline policies ---- */
 
-/* Whether it is named as `weirctl iam allow` names its policies. */
+/* Whether it is named as `weirctl iam allow` names its policies, or is that of the upgrade. */
 static bool is_grant(const Weir__RightsDocument *document)
 {
     static const char *const starts[] = {
-        "put-",     "read-",      "manage-", "send=",   "receive=",
-        "publish=", "subscribe=", "use=",    "invoke=", "deliver="};
+        "put-",       "read-", "manage-", "send=",    "receive=",    "publish=",
+        "subscribe=", "use=",  "invoke=", "deliver=", IMPLIED_POLICY};
     for (size_t i = 0; i < sizeof(starts) / sizeof(starts[0]); i++) {
         if (strncmp(document->name, starts[i], strlen(starts[i])) == 0) {
             return true;

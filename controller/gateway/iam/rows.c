@@ -427,11 +427,17 @@ static bool is_free_of_keys(struct iam_call *call, const char *user)
     return true;
 }
 
-/* A certificate outlives its user, and then has the policies of the group. */
-static bool would_widen_certificates(const struct iam_call *call, const Weir__RightsRow *user)
+/* A certificate outlives its user, and then has the policies of a group. NULL: those have none. */
+static const char *widening_group(const struct iam_call *call, const Weir__RightsRow *user)
 {
-    const Weir__RightsRow *group = rights_find(call->rights, GROUP, RIGHTS_CERTIFICATES);
-    return user->certificates && group != NULL && group->n_attached + group->n_documents > 0;
+    static const char *const names[] = {RIGHTS_CERTIFICATES, RIGHTS_EARLIER_CERTIFICATES};
+    for (size_t i = 0; user->certificates && i < sizeof(names) / sizeof(*names); i++) {
+        const Weir__RightsRow *group = rights_find(call->rights, GROUP, names[i]);
+        if (group != NULL && group->n_attached + group->n_documents > 0) {
+            return names[i];
+        }
+    }
+    return NULL;
 }
 
 void remove_row(struct iam_call *call, const Weir__RightsRow *old)
@@ -457,17 +463,17 @@ void delete_row(struct iam_call *call, Weir__RightsRow__Kind of)
     } else if (row->n_attached > 0) {
         (void)refuse(call, 409, "DeleteConflict",
                      "Cannot delete entity, must detach all policies first.");
-    } else if (row->n_groups > 0) {
+    } else if (of == USER && row->n_groups > 0) {
         (void)refuse(call, 409, "DeleteConflict",
                      "Cannot delete entity, must remove user from all groups first.");
     } else if (of == GROUP && strcmp(row->name, RIGHTS_CERTIFICATES) == 0) {
         (void)refuse(call, 409, "DeleteConflict",
                      "Certificates belong to this group: detach its policies instead.");
-    } else if (would_widen_certificates(call, row)) {
+    } else if (widening_group(call, row) != NULL) {
         (void)refuse(
             call, 409, "DeleteConflict",
-            "The user %s has no policies now. It is not deleted, because certificates of its name would get the policies of the group certificates. If none is valid any more, first run: weirctl iam certificates %s off",
-            row->name, row->name);
+            "The user %s has no policies now. It is not deleted, because certificates of its name would get the policies of the group %s. If none is valid any more, first run: weirctl iam certificates %s off",
+            row->name, widening_group(call, row), row->name);
     } else {
         remove_row(call, row);
     }

@@ -47,7 +47,8 @@ static bool read_caller(struct simulation *s, const Weir__RightsRow *row)
     struct iam_call *call = s->call;
     const char *caller = parameter(call, "CallerArn"), *owner = parameter(call, "ResourceOwner");
     const char *endpoint = parameter(call, "EndpointId");
-    if (row->kind == GROUP && strcmp(row->name, RIGHTS_CERTIFICATES) != 0) {
+    if (row->kind == GROUP && strcmp(row->name, RIGHTS_CERTIFICATES) != 0 &&
+        row->certificates_before_ms == 0) {
         return refuse(call, 400, "InvalidInput", "A group does nothing itself: ask for a member.");
     }
     if (caller[0] != '\0' && strcmp(caller, row_arn(call, row)) != 0) {
@@ -61,6 +62,7 @@ static bool read_caller(struct simulation *s, const Weir__RightsRow *row)
     s->request.caller = (struct rights_caller){.kind = row->kind == USER    ? RIGHTS_USER
                                                        : row->kind == GROUP ? RIGHTS_CERTIFICATE
                                                                             : RIGHTS_SESSION,
+                                               .is_earlier = row->certificates_before_ms != 0,
                                                .name = row->name,
                                                .session = "simulated"};
     if (row->kind == ROLE) { /* a session that begins now */

@@ -100,6 +100,9 @@ bool command_name_is_good(const char *name, struct db_result *result);
 bool command_key_has_user(struct db *db, const Weir__CmdKeyCreate *in, struct db_result *result);
 /* After the restore of a backup: everybody needs all rights anew. */
 void command_renew_rights(struct db *db);
+/* From now on every action needs an Allow. `settings` still have the earlier version of commands,
+ * which is 0 in a new cluster. The caller stores them. */
+void command_end_implicit_rights(struct db *db, Weir__ClusterSettings *settings);
 
 /* A shard's first leader is there, or its SEAL is committed: does what the stream's split, merge or
  * way to another number of shards allows now. */

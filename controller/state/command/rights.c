@@ -9,11 +9,11 @@
 #include "controller/state/command/internal.h"
 #include "controller/state/command/principals.h"
 #include "controller/state/command/rights_events.h"
+#include "controller/state/command/rights_upgrade.h"
+#include "lib/iam/rights/survey.h"
 #include "proto/schema/command_version.h"
 
 enum { GONE_MAX = 1000 };
-
-#define FULL_ACCESS "arn:aws:iam::aws:policy/WeirFullAccess"
 
 /* NULL: out of memory, which ends the process. */
 static Weir__ClusterSettings *next_version(struct db *db, struct db_result *result)
@@ -43,39 +43,57 @@ static void make_id(const char *prefix, const char *name, uint64_t salt, char ou
     out[at] = '\0';
 }
 
-/* A user or group that a key or certificate needs. It may do what everybody might before there were
- * rights. */
-static void make_row(struct db *db, Weir__RightsRow__Kind kind, const char *name, uint64_t version)
+Weir__RightsRow rights_new_row(struct db *db, Weir__RightsRow__Kind kind, const char *name,
+                               uint64_t version, char id[24])
 {
-    char id[24], path[] = "/", copy[DB_KEY_NAME_BYTES], arn[] = FULL_ACCESS;
-    char *attached = arn;
+    static char path[] = "/";
     Weir__RightsRow row = WEIR__RIGHTS_ROW__INIT;
     /* Up to 1.0.0, a new user had the ID of a deleted one of its name. */
     uint64_t salt = command_has_reached(db, COMMAND_VERSION_6) ? version : 0;
     make_id(kind == WEIR__RIGHTS_ROW__KIND__USER ? "AIDA" : "AGPA", name, salt, id);
-    (void)snprintf(copy, sizeof(copy), "%s", name);
     row.kind = kind;
-    row.name = copy;
+    row.name = (char *)(uintptr_t)name;
     row.path = path;
     row.id = id;
     row.version = version;
     row.created_ms = row.updated_ms = db_meta(db)->time_ms;
+    return row;
+}
+
+struct maker {
+    struct db *db;
+    bool grants_all; /* WeirFullAccess, as up to release 1.3 */
+};
+
+/* A user or group that a key or certificate needs. */
+static void make_row(const struct maker *maker, Weir__RightsRow__Kind kind, const char *name,
+                     uint64_t version)
+{
+    char id[24], arn[] = FULL_ACCESS;
+    char *attached = arn;
+    Weir__RightsRow row = rights_new_row(maker->db, kind, name, version, id);
     row.attached = &attached;
-    row.n_attached = 1;
+    row.n_attached = maker->grants_all;
     if (version > 1) {
-        rights_record_events(db, &row);
+        rights_record_events(maker->db, &row);
     }
-    db_rights_put(db, &row);
+    db_rights_put(maker->db, &row);
 }
 
 /* ---- the first rights ---- */
 
 static void note_name(const struct db_key *key, void *context)
 {
-    struct db *db = context;
-    if (!db_rights_has(db, WEIR__RIGHTS_ROW__KIND__USER, key->name)) {
-        make_row(db, WEIR__RIGHTS_ROW__KIND__USER, key->name, 1);
+    const struct maker *maker = context;
+    if (!db_rights_has(maker->db, WEIR__RIGHTS_ROW__KIND__USER, key->name)) {
+        make_row(maker, WEIR__RIGHTS_ROW__KIND__USER, key->name, 1);
     }
+}
+
+static void make_first_rows(struct maker maker)
+{
+    db_key_each(maker.db, note_name, &maker);
+    make_row(&maker, WEIR__RIGHTS_ROW__KIND__GROUP, RIGHTS_CERTIFICATES, 1);
 }
 
 static void make_first(struct db *db, struct db_result *result)
@@ -88,9 +106,27 @@ static void make_first(struct db *db, struct db_result *result)
         command_refuse(result, STATUS_EXISTS, "there are rights already");
         return;
     }
-    db_key_each(db, note_name, db);
-    make_row(db, WEIR__RIGHTS_ROW__KIND__GROUP, "certificates", 1);
+    make_first_rows((struct maker){db, .grants_all = true});
     db_settings_put(db, settings);
+}
+
+/* Brokers learn from the row of the setting that no action is implied, so they get it together with
+ * the policies that replace those actions. */
+void command_end_implicit_rights(struct db *db, Weir__ClusterSettings *settings)
+{
+    static char name[] = RIGHTS_LEAST_PRIVILEGE;
+    bool is_new = settings->command_version == 0 && settings->rights_version == 0;
+    if (++settings->rights_version == 1) {
+        make_first_rows((struct maker){db, .grants_all = !is_new});
+    }
+    if (!is_new) {
+        rights_upgrade(db, settings);
+    }
+    Weir__RightsRow setting = WEIR__RIGHTS_ROW__INIT;
+    setting.kind = WEIR__RIGHTS_ROW__KIND__SETTING;
+    setting.name = name;
+    setting.version = settings->rights_version;
+    db_rights_put(db, &setting);
 }
 
 /* ---- changes ---- */
@@ -104,6 +140,13 @@ void command_rights(struct db *db, const Weir__Command *command, struct db_resul
     }
     AUTO(settings_free) Weir__ClusterSettings *settings = next_version(db, result);
     if (settings == NULL) {
+        return;
+    }
+    if (in->n_certificate_names > 0) {
+        if (rights_add_certificate_names(db, in->certificate_names, in->n_certificate_names,
+                                         settings->rights_version)) {
+            db_settings_put(db, settings);
+        }
         return;
     }
     if (in->version == 0 || settings->rights_version != in->version + 1) {
@@ -162,7 +205,8 @@ bool command_key_has_user(struct db *db, const Weir__CmdKeyCreate *in, struct db
         command_refuse(result, STATUS_NOT_FOUND, "there is no user %s", in->name);
         return false;
     }
-    make_row(db, WEIR__RIGHTS_ROW__KIND__USER, in->name, settings->rights_version);
+    const struct maker maker = {db, .grants_all = settings->command_version < COMMAND_VERSION_9};
+    make_row(&maker, WEIR__RIGHTS_ROW__KIND__USER, in->name, settings->rights_version);
     db_settings_put(db, settings);
     return true;
 }

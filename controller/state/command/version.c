@@ -5,6 +5,7 @@
 #include <stdint.h>
 
 #include "base/minmax.h"
+#include "controller/state/command/internal.h"
 #include "controller/state/command/queues.h"
 #include "proto/schema/command.pb-c.h"
 #include "proto/schema/command_version.h"
@@ -20,6 +21,9 @@ static const struct since {
     {&weir__command__descriptor, WEIR__COMMAND__KIND_REJECTED, 9},
     {&weir__stream_attributes__descriptor, 2400 /* rejected_of_stream */, 9},
     {&weir__stream_attributes__descriptor, 2401 /* rejected_of_queue */, 9},
+    {&weir__rights_row__descriptor, 2700 /* certificates_before_ms */, 9},
+    {&weir__rights_row__descriptor, 2701 /* certificate_names */, 9},
+    {&weir__cmd_rights__descriptor, 2700 /* certificate_names */, 9},
     {&weir__stream_attributes__descriptor, 2800 /* hides_sizes */, 9},
 };
 
@@ -117,6 +121,10 @@ void command_version_reached(struct db *db, const Weir__Command *command, struct
         /* What command_renew_rights() had to leave out for a backup of an earlier release. */
         if (leaves_1_0 && db_restored_about_ms(db) != 0) {
             settings->keys_version = max_u64(db_meta(db)->time_ms, settings->keys_version + 1);
+        }
+        if (settings->command_version < COMMAND_VERSION_9 &&
+            command->version_reached->version >= COMMAND_VERSION_9) {
+            command_end_implicit_rights(db, settings);
         }
         settings->command_version = command->version_reached->version;
         db_settings_put(db, settings);

@@ -186,6 +186,9 @@ void facts_make(struct facts *facts, const struct rights_request *request,
     add(facts, IAM_SECURE_TRANSPORT, bytes_of_string(request->is_secure ? "true" : "false"));
     add(facts, IAM_PRINCIPAL_IS_SERVICE, bytes_of_string("false"));
     add(facts, IAM_VIA_SERVICE, bytes_of_string(request->via_stream != NULL ? "true" : "false"));
+    if (request->operation != NULL) {
+        add(facts, IAM_OPERATION, bytes_of_string(request->operation));
+    }
     add(facts, IAM_REQUESTED_REGION, bytes_of_string(request->region));
     add(facts, IAM_CURRENT_TIME, time_text(request->now_ms, facts->now));
     (void)snprintf(facts->epoch, sizeof(facts->epoch), "%" PRIu64, request->now_ms / 1000);

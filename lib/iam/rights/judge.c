@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/array.h"
 #include "base/crc32c.h"
 #include "lib/iam/rights/accounts.h"
 #include "lib/iam/rights/journal.h"
@@ -139,11 +140,29 @@ static void remember(struct remembered *r, const struct rights *rights, const st
 
 /* ---- callers ---- */
 
-struct rights_caller rights_certificate(const struct rights *rights, const char *name)
+static bool is_earlier_certificate(const struct rights *rights, const char *name,
+                                   uint64_t issued_ms)
+{
+    const Weir__RightsRow *group =
+        rights_find(rights, WEIR__RIGHTS_ROW__KIND__GROUP, RIGHTS_EARLIER_CERTIFICATES);
+    if (group == NULL || issued_ms < group->certificates_before_ms) {
+        return group != NULL;
+    }
+    size_t count = group->n_certificate_names;
+    ARRAY_SEARCH(size_t, at, count, strcmp(group->certificate_names[at], name) < 0);
+    return at < count && strcmp(group->certificate_names[at], name) == 0;
+}
+
+struct rights_caller rights_certificate(const struct rights *rights, const char *name,
+                                        uint64_t issued_ms)
 {
     const Weir__RightsRow *user = rights_find(rights, WEIR__RIGHTS_ROW__KIND__USER, name);
-    bool is_own = user != NULL && user->certificates;
-    return (struct rights_caller){.kind = is_own ? RIGHTS_USER : RIGHTS_CERTIFICATE, .name = name};
+    if (user != NULL && user->certificates) {
+        return (struct rights_caller){.kind = RIGHTS_USER, .name = name};
+    }
+    return (struct rights_caller){.kind = RIGHTS_CERTIFICATE,
+                                  .is_earlier = is_earlier_certificate(rights, name, issued_ms),
+                                  .name = name};
 }
 
 static struct holder *holder_of(const struct rights *rights, const struct rights_caller *caller)
@@ -152,7 +171,9 @@ static struct holder *holder_of(const struct rights *rights, const struct rights
     case RIGHTS_USER:
         return rights_holder(rights, WEIR__RIGHTS_ROW__KIND__USER, caller->name);
     case RIGHTS_CERTIFICATE:
-        return rights_holder(rights, WEIR__RIGHTS_ROW__KIND__GROUP, RIGHTS_CERTIFICATES);
+        return rights_holder(rights, WEIR__RIGHTS_ROW__KIND__GROUP,
+                             caller->is_earlier ? RIGHTS_EARLIER_CERTIFICATES
+                                                : RIGHTS_CERTIFICATES);
     case RIGHTS_SESSION:
         return rights_holder(rights, WEIR__RIGHTS_ROW__KIND__ROLE, caller->name);
     case RIGHTS_WEB_IDENTITY:

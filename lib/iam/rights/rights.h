@@ -58,6 +58,8 @@ const struct rights_builtin *rights_builtin_named(const char *name);
 
 #define RIGHTS_BUILTIN_ARN  "arn:aws:iam::aws:policy/"
 #define RIGHTS_CERTIFICATES "certificates" /* the group of certificates that are nobody's own */
+/* Of those, the ones from before the upgrade to 2.0 and their renewals. They are in both groups. */
+#define RIGHTS_EARLIER_CERTIFICATES "certificates-before-2.0"
 
 /* ---- requests ---- */
 
@@ -71,6 +73,7 @@ struct rights_caller {
         RIGHTS_SESSION,      /* temporary credentials of a role */
         RIGHTS_WEB_IDENTITY, /* the subject of a provider's token; it can only assume roles */
     } kind;
+    bool is_earlier;       /* a certificate in the group RIGHTS_EARLIER_CERTIFICATES */
     const char *name;      /* of the user, certificate or role */
     const char *session;   /* its name */
     const char *policy;    /* JSON that narrows temporary credentials; NULL: none */
@@ -96,12 +99,15 @@ NODISCARD bool rights_signer(const char *principal, struct bytes token, struct a
 struct rights_caller rights_connected(struct rights *rights, const char *principal,
                                       struct bytes token);
 
-/* Whose a certificate of the role `user` is. */
-struct rights_caller rights_certificate(const struct rights *rights, const char *name);
+/* Whose a certificate of the role `user` is. `issued_ms` is the start of its validity; with UINT64_MAX,
+ * the answer holds for a future certificate of that name. */
+struct rights_caller rights_certificate(const struct rights *rights, const char *name,
+                                        uint64_t issued_ms);
 
 struct rights_request {
     struct rights_caller caller;
     const char *action;     /* "kinesis:PutRecord" */
+    const char *operation;  /* weir:Operation: the action that implies this one; or NULL */
     const char *resource;   /* an ARN, or "*" */
     const char *other_arn;  /* of the same resource, which a statement may name instead; or NULL */
     const char *other_mark; /* as in struct iam_question; or NULL */

@@ -26,3 +26,15 @@ struct iam_extents rights_extents(struct rights *rights, const Weir__RightsRow *
     bounded.allowed = own.allowed < bounded.allowed ? own.allowed : bounded.allowed;
     return bounded;
 }
+
+enum iam_extent rights_boundary_extent(struct rights *rights, const Weir__RightsRow *row,
+                                       const char *action)
+{
+    const struct iam_policy *boundary = rights_policy(rights, row->boundary);
+    struct iam_extents extents = {0};
+    if (boundary == NULL) {
+        return IAM_EVERYWHERE;
+    }
+    iam_add_extents(boundary, action, &extents);
+    return extents.allowed;
+}

@@ -258,7 +258,7 @@ export interface Routes {
   "GET /denials": { path: Record<never, never>; params: { name?: string }; reply: Envelope & Denials };
   "POST /iam/:operation": { path: { operation: string }; params: { parameters?: Record<string, string> }; reply: Envelope & IamResult };
   "GET /keys": { path: Record<never, never>; params: Record<never, never>; reply: Envelope & Keys };
-  "POST /keys": { path: Record<never, never>; params: { name: string; policy?: string; no_policy?: boolean }; reply: Envelope & NewKey };
+  "POST /keys": { path: Record<never, never>; params: { name: string; allow?: string; app?: string; policy?: string }; reply: Envelope & NewKey };
   "POST /keys/:key/disable": { path: { key: string }; params: Record<never, never>; reply: Envelope & Done };
   "POST /keys/:key/enable": { path: { key: string }; params: Record<never, never>; reply: Envelope & Done };
   "DELETE /keys/:key": { path: { key: string }; params: Record<never, never>; reply: Envelope & Done };

@@ -87,12 +87,12 @@ TEST(certificates_have_the_rights_of_their_group_or_of_their_user)
     rights_set_version(rights, 1);
     take(rights, WEIR__RIGHTS_ROW__KIND__GROUP, group, full);
     take(rights, WEIR__RIGHTS_ROW__KIND__USER, app, NULL);
-    struct rights_caller caller = rights_certificate(rights, "app");
+    struct rights_caller caller = rights_certificate(rights, "app", 0);
     assert_true(put(rights, caller.kind, caller.name, NULL).is_allowed);
     Weir__RightsRow own = *rights_find(rights, WEIR__RIGHTS_ROW__KIND__USER, "app");
     own.certificates = true;
     assert_int_equal(rights_take(rights, &own), STATUS_OK);
-    caller = rights_certificate(rights, "app");
+    caller = rights_certificate(rights, "app", 0);
     assert_false(put(rights, caller.kind, caller.name, NULL).is_allowed);
     rights_free(rights);
 }

@@ -26,6 +26,11 @@ export function WhoField(binding: Binding) {
   );
 }
 
+export function ApplicationField(binding: Binding) {
+  const hint = "Also grants what its workers need for checkpoints";
+  return <Field label="Consumer application" placeholder="none" hint={hint} {...binding} />;
+}
+
 function GrantFields({ bind }: Pick<Form<"who" | "verb" | "resource">, "bind">) {
   return (
     <>
@@ -54,14 +59,7 @@ export function Allow({ who = "", resource = "" }: Props) {
       {({ values, bind }) => (
         <>
           <GrantFields bind={bind} />
-          {values.verb === "read" && (
-            <Field
-              label="Consumer application"
-              placeholder="none"
-              hint="Also grants what its workers need for checkpoints"
-              {...bind("app")}
-            />
-          )}
+          {values.verb === "read" && <ApplicationField {...bind("app")} />}
         </>
       )}
     </Action>

@@ -9,14 +9,17 @@ import { Loaded } from "@/ui/Loaded";
 import { Notice, Status } from "@/ui/Status";
 import { type Column, Table } from "@/ui/Table";
 import { Ago } from "@/ui/Time";
+import { ApplicationField, VERBS } from "./Allow";
 
 const POLICIES = {
-  "": "None: grant access afterwards",
+  "": "None",
   WeirViewer: "WeirViewer: figures, but no records",
   WeirOperator: "WeirOperator: operate the cluster",
   WeirFullAccess: "WeirFullAccess: all data",
   AdministratorAccess: "AdministratorAccess: everything",
 };
+
+const GRANTS = { "": "None", ...VERBS };
 
 const showSecret = ({ result }: NewKey) => (
   <>
@@ -39,13 +42,23 @@ export function CreateKey() {
       kind="primary"
       icon="plus"
       route="POST /keys"
-      initial={{ name: "", policy: "" }}
-      args={(values) => ({ ...values, no_policy: !values.policy })}
+      initial={{ name: "", verb: "", resource: "", app: "", policy: "" }}
+      args={({ name, verb, resource, app, policy }) => ({
+        name,
+        allow: verb && `${verb}:${resource}`,
+        app: verb === "read" ? app : "",
+        policy,
+      })}
       result={showSecret}
     >
-      {({ bind }) => (
+      {({ values, bind }) => (
         <>
-          <Field label="User" required hint="Created if it does not exist" {...bind("name")} />
+          <Field label="User" required hint="A new user may do only what is granted to it" {...bind("name")} />
+          <div className="fields">
+            <Field label="Permission" options={GRANTS} {...bind("verb")} />
+            {values.verb && <Field label="Resource name" required hint="* is a wildcard" {...bind("resource")} />}
+          </div>
+          {values.verb === "read" && <ApplicationField {...bind("app")} />}
           <Field label="Policy to attach" options={POLICIES} {...bind("policy")} />
         </>
       )}
