@@ -335,6 +335,19 @@ enum status db_upgrade(struct db *db, struct error *error)
     return STATUS_OK;
 }
 
+/* Those that are not prepared yet. False: a table is missing, or the file is damaged. */
+static bool prepare_statements(struct db *db)
+{
+    for (size_t i = 0; i < DB_STATEMENT_COUNT; i++) {
+        if (db->statement[i] == NULL &&
+            sqlite3_prepare_v3(db->sql, db_statements[i], -1, SQLITE_PREPARE_PERSISTENT,
+                               &db->statement[i], NULL) != SQLITE_OK) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* Makes the tables of a new file; refuses a file of somebody else or of a later version. */
 static enum status prepare_tables(struct db *db, struct error *error)
 {
@@ -365,15 +378,13 @@ static enum status prepare_tables(struct db *db, struct error *error)
                      "streams INDEXED BY streams_by_state WHERE streams.state = 0 LIMIT 0; "
                      "SELECT 1 " DB_FROM_PASSWORDS " LIMIT 0; "
                      "SELECT 1 " DB_FROM_MENTIONS("topics", "row") " LIMIT 0",
-                     NULL, NULL, NULL) != SQLITE_OK) {
+                     NULL, NULL, NULL) != SQLITE_OK ||
+        !prepare_statements(db)) {
         enum status status = db_upgrade(db, error);
         if (status != STATUS_OK) {
             return status;
         }
-    }
-    for (size_t i = 0; i < DB_STATEMENT_COUNT; i++) {
-        if (sqlite3_prepare_v3(db->sql, db_statements[i], -1, SQLITE_PREPARE_PERSISTENT,
-                               &db->statement[i], NULL) != SQLITE_OK) {
+        if (!prepare_statements(db)) {
             return error_set(error, STATUS_CORRUPT, "%s: %s", db->path, sqlite3_errmsg(db->sql));
         }
     }

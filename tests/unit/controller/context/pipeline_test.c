@@ -252,12 +252,10 @@ TEST_IN(setup, teardown, too_many_that_wait_are_told_to_come_later)
 
 static enum status submit_newer(struct pipeline *pipeline)
 {
-    Weir__CmdDefinition definition;
-    Weir__Command command;
-    weir__cmd_definition__init(&definition);
-    weir__command__init(&command);
-    command.kind_case = WEIR__COMMAND__KIND_DEFINITION;
-    command.definition = &definition;
+    Weir__CmdRejected rejected = WEIR__CMD_REJECTED__INIT;
+    Weir__Command command = WEIR__COMMAND__INIT;
+    command.kind_case = WEIR__COMMAND__KIND_REJECTED;
+    command.rejected = &rejected;
     return pipeline_submit(pipeline, &command, 1, &waiting[0].request, done);
 }
 
@@ -272,6 +270,7 @@ TEST_IN(setup, teardown, what_a_member_does_not_know_is_not_proposed)
     assert_int_equal(node.commands, 1);
     commit(p);
     gate_heard(&gate, 2, FORMAT_COMMAND);
+    gate_reach(&gate, FORMAT_COMMAND);
     assert_int_equal(submit_newer(p), STATUS_OK);
     pipeline_flush(p);
     assert_int_equal(node.submitted, 2);
