@@ -17,7 +17,7 @@ weir_protobuf_c(delivery_orc_layout orc/layout.proto)
 weir_library(delivery_orc SOURCES orc/orc.c orc/stripe.c orc/gather.c orc/facts.c orc/pack.c orc/runs.c
     LINK delivery_orc_layout delivery_parquet delivery_format base)
 weir_library(delivery_record SOURCES record/record.c record/bundle.c record/convert.c record/failure.c record/route.c record/unpack.c
-    record/saved.c record/tombstone.c record/origin.c record/evolving.c
+    record/saved.c record/reason.c record/source.c record/tombstone.c record/origin.c record/evolving.c
     LINK aws weir_headers delivery_spec delivery_orc gzip)
 add_subdirectory(iceberg)
 weir_library(delivery_evaluate SOURCES evaluate/evaluate.c evaluate/process.c LINK delivery_spec worker_turnstile process ${JQ_LIBRARY})
@@ -29,16 +29,16 @@ weir_library(delivery_database SOURCES database/commits.c database/connection.c 
     database/time_array.c LINK delivery_parcel objects aws PkgConfig::CURL PkgConfig::OPENSSL PkgConfig::PQ m)
 weir_library(delivery_sink SOURCES sink/sink.c LINK delivery_database)
 weir_library(delivery_context SOURCES context/plan.c context/targets.c context/memory.c context/notify.c context/decode.c
-    LINK registry analytics_snapshots topics delivery_window delivery_evaluate delivery_catalog delivery_sink worker)
+    LINK registry rejected analytics_snapshots topics delivery_window delivery_evaluate delivery_catalog delivery_sink worker)
 weir_library(delivery_function SOURCES function/transform.c function/invoke.c function/invoking.c function/messages.c
     function/poller.c LINK delivery_context)
 weir_library(delivery_transfer SOURCES transfer/send.c transfer/requests.c transfer/retry.c transfer/counts.c transfer/flaws.c
     transfer/earlier.c transfer/backed_up.c transfer/pass.c transfer/reenter.c transfer/object.c transfer/leftovers.c
-    transfer/results.c transfer/give_up.c LINK delivery_function gzip)
+    transfer/results.c transfer/give_up.c transfer/keep.c transfer/rewound.c LINK delivery_function gzip)
 file(GLOB_RECURSE destinations CONFIGURE_DEPENDS destination/*.c)
 weir_library(delivery_destination SOURCES ${destinations} LINK delivery_transfer analytics_stated)
 weir_library(delivery_redrive SOURCES redrive/redrive.c redrive/redrives.c redrive/lookup.c redrive/repeats.c redrive/resume.c
-    LINK delivery_transfer)
+    redrive/retries.c redrive/kept.c redrive/overlap.c LINK delivery_transfer)
 weir_library(delivery_running SOURCES running/delivery.c running/lane.c running/correct.c LINK delivery_transfer)
 weir_library(delivery_registry SOURCES registry/registry.c LINK objects proto_schema PkgConfig::CURL)
 weir_library(delivery_server SOURCES server/reconcile.c server/members.c server/reports.c server/trial.c server/schemas.c

@@ -42,17 +42,13 @@ void row_reader_release(struct row_reader *reader)
     arena_release(&reader->arena);
 }
 
-static enum status mismatch(struct reading *r, const struct column *column, struct bytes value,
-                            const char *why)
+static enum status mismatch(struct reading *r, const struct column *column, const char *why)
 {
     char type[COLUMN_TYPE_BYTES];
-    struct bytes path = utf8_cut(column->path, SHOWN_BYTES), shown = utf8_cut(value, SHOWN_BYTES);
-    shown.size = utf8_valid(shown);
+    struct bytes path = utf8_cut(column->path, SHOWN_BYTES);
     return error_set(r->error, STATUS_VALIDATION,
-                     "Data does not match the schema. Column %.*s (%s) cannot take '%.*s%s': %s.",
-                     (int)path.size, (const char *)path.data, column_type_text(column, type),
-                     (int)shown.size, (const char *)shown.data,
-                     shown.size < value.size ? "..." : "", why);
+                     "Data does not match the schema. Column %.*s (%s) cannot take the value: %s.",
+                     (int)path.size, (const char *)path.data, column_type_text(column, type), why);
 }
 
 static enum status new_cells(struct reading *r, size_t count, struct cell **out)
@@ -81,7 +77,7 @@ static enum status decode_binary(struct reading *r, const struct column *column,
     if (!columns->is_debezium) {
         return scalar_read_encoded(*text, column->length, arena, text) ? STATUS_OK
                : arena->failed                                         ? STATUS_NO_MEMORY
-                               : mismatch(r, column, *text, "it is neither base64 nor hex");
+                               : mismatch(r, column, "it is neither base64 nor hex");
     }
     size_t size = 0;
     uint8_t *bytes = arena_take_bytes(arena, base64_decoded_max(text->size) + 1);
@@ -89,7 +85,7 @@ static enum status decode_binary(struct reading *r, const struct column *column,
         return STATUS_NO_MEMORY;
     }
     if (base64_decode(*text, bytes, &size) != BASE64_OK) {
-        return mismatch(r, column, *text, "it is not base64");
+        return mismatch(r, column, "it is not base64");
     }
     *text = bytes_of(bytes, size);
     return STATUS_OK;
@@ -101,7 +97,7 @@ static enum status convert_string(struct reading *r, const struct column *column
     cell->is_quoted = true;
     enum status status = scan_decode(&r->json, string, &cell->text);
     if (status != STATUS_OK) {
-        return status == STATUS_INVALID ? mismatch(r, column, string->raw, not_unicode) : status;
+        return status == STATUS_INVALID ? mismatch(r, column, not_unicode) : status;
     }
     status = column->type == COLUMN_BINARY ? decode_binary(r, column, &cell->text) : STATUS_OK;
     if (status != STATUS_OK) {
@@ -113,7 +109,7 @@ static enum status convert_string(struct reading *r, const struct column *column
                           numeral_is_respelled(cell->text, column->type == COLUMN_DECIMAL);
     const char *why =
         must_stay_text ? "it would lose its spelling" : cell_parse_scalar(column, cell);
-    return why == NULL ? STATUS_OK : mismatch(r, column, string->raw, why);
+    return why == NULL ? STATUS_OK : mismatch(r, column, why);
 }
 
 /* A string column takes whatever is there, as its JSON. */
@@ -134,7 +130,7 @@ static enum status read_scalar(struct reading *r, const struct column *column, s
         r->reader->columns->is_debezium) {
         why = debezium_check_time(cell->text);
     }
-    return why == NULL ? STATUS_OK : mismatch(r, column, cell->text, why);
+    return why == NULL ? STATUS_OK : mismatch(r, column, why);
 }
 
 /* ---- members without a column ---- */
@@ -224,9 +220,8 @@ static enum status fill_rest(struct reading *r, struct cell *cell)
     }
     *at++ = '}';
     *cell = (struct cell){.is_set = true, .text = bytes_of(text, (size_t)(at - text))};
-    return utf8_is_valid(cell->text)
-               ? STATUS_OK
-               : mismatch(r, r->reader->columns->rest, cell->text, not_unicode);
+    return utf8_is_valid(cell->text) ? STATUS_OK
+                                     : mismatch(r, r->reader->columns->rest, not_unicode);
 }
 
 static void count_strays(struct reading *r)
@@ -289,7 +284,7 @@ static enum status read_map(struct reading *r, const struct column *column, stru
         }
         status = convert_string(r, &column->children[0], &name, &pair[0]);
         if (status == STATUS_OK && !pair[0].is_set) {
-            return mismatch(r, &column->children[0], name.raw, "a key cannot be empty");
+            return mismatch(r, &column->children[0], "a key cannot be empty");
         }
         status = status == STATUS_OK ? read_value(r, &column->children[1], &pair[1]) : status;
         status = status == STATUS_OK ? end_element(r, '}', &more) : status;
@@ -380,7 +375,7 @@ static enum status read_widening(struct reading *r, const struct column *field,
         cell->member = name->raw.data - 1;
         enum status status = read_value(r, column, cell);
         if (status == STATUS_OK && loses_digits(r, column, cell)) {
-            status = mismatch(r, column, cell->text, "it would lose digits");
+            status = mismatch(r, column, "it would lose digits");
         }
         if (status != STATUS_VALIDATION) {
             return status;
@@ -436,7 +431,6 @@ static enum status read_member(struct reading *r, const struct column *parent, s
 static enum status read_struct(struct reading *r, const struct column *column, uint8_t closer,
                                struct cell *cell)
 {
-    const uint8_t *from = r->json.at - 1;
     size_t next = 0;
     cell->count = column->child_count;
     enum status status = new_cells(r, cell->count, &cell->first);
@@ -447,8 +441,7 @@ static enum status read_struct(struct reading *r, const struct column *column, u
             status = read_value(r, &column->children[next], &cell->first[next]);
             next++;
         } else {
-            return mismatch(r, column, bytes_of(from, (size_t)(r->json.at - from)),
-                            "the list has more elements than the struct has fields");
+            return mismatch(r, column, "the list has more elements than the struct has fields");
         }
         status = status == STATUS_OK ? end_element(r, closer, &more) : status;
     }
@@ -485,12 +478,11 @@ static enum status read_value(struct reading *r, const struct column *column, st
         status = is_map ? read_map(r, column, cell) : read_struct(r, column, '}', cell);
     } else if (!is_map && json_take(json, '[')) {
         status = r->reader->columns->evolves && json_peek(json) != ']'
-                     ? mismatch(r, column, bytes_of(from, 1), "inferred fields have no order")
+                     ? mismatch(r, column, "inferred fields have no order")
                      : read_struct(r, column, ']', cell);
     } else if (!take_empty_list(json)) { /* which is how PHP and Lua write an empty map */
-        return scan_value(json, &cell->text)
-                   ? mismatch(r, column, cell->text, "it is not an object")
-                   : STATUS_INVALID;
+        return scan_value(json, &cell->text) ? mismatch(r, column, "it is not an object")
+                                             : STATUS_INVALID;
     }
     cell->is_set = true;
     cell->text = bytes_of(from, (size_t)(json->at - from));
@@ -506,8 +498,7 @@ static enum status check_key(struct reading *r, const struct cell *cells)
     const struct columns *columns = r->reader->columns;
     for (size_t i = 0; i < columns->count; i++) {
         if (r->reader->is_key[i] && !cells[i].is_set) {
-            return mismatch(r, &columns->column[i], bytes_of_string("null"),
-                            "a unique key needs a value");
+            return mismatch(r, &columns->column[i], "a unique key needs a value");
         }
     }
     return STATUS_OK;
@@ -547,9 +538,7 @@ static enum status reject(struct bytes text, enum status why, size_t *out_size, 
                          "The record is not valid JSON: it is cut off after %zu bytes.",
                          (size_t)min_u64(at, *out_size));
     }
-    struct bytes shown = utf8_cut(bytes_of(json.at, *out_size - at), SHOWN_BYTES / 2);
-    return error_set(error, STATUS_INVALID, "The record is not valid JSON at byte %zu: '%.*s'.",
-                     at + 1, (int)utf8_valid(shown), (const char *)shown.data);
+    return error_set(error, STATUS_INVALID, "The record is not valid JSON at byte %zu.", at + 1);
 }
 
 enum status row_read(struct row_reader *reader, struct bytes *record, struct row *out,

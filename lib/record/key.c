@@ -78,10 +78,9 @@ static enum status refuse_binary_key(struct record_key key, struct error *error)
                          framing)) {
         return error_set(error, STATUS_VALIDATION, "its key is %s", framing);
     }
-    return key.is_substitute
-               ? error_set(error, STATUS_VALIDATION, "its Kafka key is binary or too long: %.*s",
-                           (int)utf8_cut(key.text, 80).size, (const char *)key.text.data)
-               : error_set(error, STATUS_VALIDATION, "its key is binary");
+    return error_set(error, STATUS_VALIDATION,
+                     key.is_substitute ? "its Kafka key is binary or too long"
+                                       : "its key is binary");
 }
 
 static enum status read_key_members(struct bytes object, struct key_column *columns, size_t count,

@@ -82,7 +82,7 @@ def table_in_trouble(rig, database):
     for count, (change, said, mend) in enumerate((
             ("ALTER TABLE stock ADD place text NOT NULL", '"place" of stock is NOT NULL', "ALTER TABLE stock ALTER place SET DEFAULT ''"),
             ("CREATE TRIGGER t BEFORE INSERT ON stock EXECUTE FUNCTION closed()", "stocktaking", "DROP TRIGGER t ON stock"),
-            ("CREATE TRIGGER t BEFORE INSERT ON stock FOR EACH ROW EXECUTE FUNCTION broken()", "nothing()", "DROP TRIGGER t ON stock")), 1):
+            ("CREATE TRIGGER t BEFORE INSERT ON stock FOR EACH ROW EXECUTE FUNCTION broken()", "SQLSTATE 42883", "DROP TRIGGER t ON stock")), 1):
         database.run(change)
         rig.put("stock", [{"id": count}])
         rig.waits("stock", said)
@@ -100,7 +100,7 @@ def corrected(rig, database):
     """A wrong table, column and type, one after another and without a backup; then a constraint that is dropped."""
     database.run("CREATE TABLE orders (id text CONSTRAINT short CHECK (length(id) < 5))")
     rig.deliver("orders", [{"id": 1}, "", {"id": "two"}], "--target", "db", "--table", "oders", "--columns", "id int, more int")
-    rig.waits("orders", "no --backup")
+    rig.waits("orders", '"oders" does not exist')
     expect('"oders" does not exist' in rig.ctl("test", "orders", check=False).stdout, "the test does not find the table")
     rig.kill_worker()
     rig.ctl("update", "orders", "--table", "orders", "--columns", "id string, more int")
@@ -112,8 +112,9 @@ def corrected(rig, database):
         return database.ask("SELECT id FROM orders ORDER BY id").split()
     rig.wait("orders", rows, ["1", "two"])
     rig.put("orders", [{"id": "three"}, {"id": "four"}])
-    rig.waits("orders", '"short"')
+    rig.wait("orders", rows, ["1", "four", "two"])
     database.run("ALTER TABLE orders DROP CONSTRAINT short")
+    rig.cluster.run("weirctl", "rejected", "retry", "--delivery", "orders")
     rig.wait("orders", rows, ["1", "four", "three", "two"])
 
 

@@ -96,7 +96,7 @@ def a_bad_record_is_isolated_and_redriven(c):
     c.run("weirctl", "delivery", "target", "create", "backup", "--folder", str(backup))
     f = Function(c, "poisoned", lambda records: done.extend([int(text_of(r)) for r in records]), "--stream", "poisoned", "--batch", "20",
                  "--interval", "1m")
-    wait_for("the error is reported", 30, lambda: "invalid literal" in f.control("describe").stdout)
+    wait_for("the error is reported", 30, lambda: "sequence number" in f.control("describe").stdout)
     same(done, [])
     f.control("update", "--retry", "500ms", "--backup", "backup")
     kept, = wait_for("the backup", 60, lambda: list(backup.rglob("poisoned-*")))

@@ -393,13 +393,10 @@ def test_503_with_retry_after_uses_no_attempt(cluster, admin, name, subscriber):
 
 
 @pytest.mark.parametrize("restarts", [False, True])
-def test_a_skipped_record_is_a_finding_while_its_window_waits(cluster, admin, name, subscriber, restarts):
+def test_a_skipped_record_is_pending_while_its_window_waits(cluster, admin, name, subscriber, restarts):
     def respond(request):
         records = request.json()["Records"] if request.body else []
         return statuses.get(b"".join(base64.b64decode(record["kinesis"]["data"]) for record in records), 200), {}
-
-    def loss():
-        return (finding(cluster, "flow_dropping", mapping) or {"what": ""})["what"]
 
     subscriber.respond, statuses = respond, {b"ab": 500, b"a": 500, b"b": 429}
     cluster.run("weirctl", "delivery", "target", "create", name + "-f", "--function", subscriber.url)
@@ -408,20 +405,16 @@ def test_a_skipped_record_is_a_finding_while_its_window_waits(cluster, admin, na
         EventSourceArn=f"arn:aws:kinesis:us-east-1:{ACCOUNT}:stream/{name}", FunctionName=name + "-f", StartingPosition="TRIM_HORIZON",
         BatchSize=2, MaximumBatchingWindowInSeconds=60, MaximumRetryAttempts=0, BisectBatchOnFunctionError=True)["UUID"]
     flow = f"delivery/{mapping}"
-    wait_until(lambda: "has lost 1 record," in loss(), 40, loss, every=0.5)
-    assert counts_of(cluster, flow).items() >= {"read": 2, "pending": 2}.items()
+    poll("the second record", 40, lambda: any(request.status == 429 for request in subscriber.requests))
+    poll("both are pending", 40, lambda: counts_of(cluster, flow).items() >= {"read": 2, "pending": 2}.items())
     if restarts:
         cluster.local("kill", "delivery-1")
         statuses.clear()
         cluster.local("start", "delivery-1")
         expect_counts(cluster, flow, delivered=2)
-        wait_until(lambda: not loss(), 40, loss, every=0.5)
     else:
-        cluster.run("weirctl", "acknowledge", flow)
-        assert not loss()
         statuses.clear()
-        expect_counts(cluster, flow, delivered=1, given_up=1)
-        assert "has lost 1 record," in loss()
+        expect_counts(cluster, flow, delivered=1, rejected=1)
 
 
 def test_other_metrics_are_listed_without_a_controller(cluster, admin, name):

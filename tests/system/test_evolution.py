@@ -144,7 +144,7 @@ def test_a_table_gains_columns_and_health_names_a_rejected_change(delivery):
     assert delivery.put({"id": 2, "price": 10.5, "coupon": "SPRING"}, {"id": "three"}) == 1
     assert delivery.types() == {"id": "long", "price": "long", "price__double": "double", "coupon": "string"}
     assert delivery.finding("table_has_sibling")["what"].endswith(": price__double beside price")
-    assert 'id = "three"' in delivery.finding("table_lacks_changes")["what"]
+    assert "Column id (bigint)" in delivery.finding("table_lacks_changes")["what"]
     delivery.rig.cluster.run("weirctl", "acknowledge", f"delivery/{delivery.name}")
     assert not delivery.findings()
 
@@ -413,11 +413,11 @@ def test_postgres_follows_debeziums_schema(delivery, database):
         r"1|12345678901234567890.12|2026-03-01 10:00:00.000001|\x00ff|", "3|1.00|||", f"{2**40}||||"]
 
 
-def test_health_names_the_key_of_an_event_without_its_large_value(delivery, database):
+def test_health_names_the_position_of_an_event_without_its_large_value(delivery, database):
     delivery.start("db", [{"op": "r", "after": {"id": 1, "body": "long"}}], "--columns", "auto", "--backup", "lake", *DEBEZIUM)
     delivery.put()
     assert delivery.put({"op": "u", "after": {"id": 1, "body": "__debezium_unavailable_value"}}) == 1
-    assert re.search("id = 1: .*REPLICA IDENTITY FULL", delivery.finding("table_lacks_changes")["what"])
+    assert re.search("REPLICA IDENTITY FULL.*sequence number", delivery.finding("table_lacks_changes")["what"])
 
 
 def test_postgres_gets_debeziums_json_as_it_is(delivery, database):
@@ -456,7 +456,7 @@ def test_a_rejected_change_is_a_finding_until_it_is_repaired(delivery, database)
     assert delivery.put({"id": 7, "stock": 3000000000, "undeclared": 1}) == 1
     delivery.rig.kill_worker()
     finding = delivery.finding("table_lacks_changes")
-    assert "id = 7" in finding["what"] and list(delivery.findings()) == ["table_lacks_changes"]
+    assert "sequence number" in finding["what"] and "3000000000" not in finding["what"]
     assert re.search(f'flow="delivery/{delivery.name}".*reason="wrong_table"', delivery.rig.cluster.run("weirctl", "metrics", "all").stdout)
     database.ask(f"ALTER TABLE {delivery.name} ALTER stock TYPE bigint")
     delivery.follow(finding)

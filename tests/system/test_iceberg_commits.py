@@ -230,14 +230,12 @@ def test_a_missing_or_unsupported_table_is_reported_and_corrected(delivery):
     delivery.has_each_once()
 
 
-def test_rejected_records_wait_for_a_backup_and_are_redriven(delivery):
+def test_rejected_records_go_to_the_backup_and_are_redriven(delivery):
     delivery.define()
     delivery.lake.create(delivery.table, {"n": "int"})
     delivery.put_more(2)
     delivery.put({"n": 2**40})
-    delivery.start(*windows_of(3), interval="1h")
-    delivery.waits_because("no --backup")
-    delivery.ctl("update", delivery.name, *delivery.backup())
+    delivery.start(*windows_of(3), *delivery.backup(), interval="1h")
     delivery.has_each_once(rejected=1)
     assert (delivery.rejected(), len(delivery.files(".parquet"))) == ([{"n": 2**40}], 1)
     fields = [{"id": 1, "name": "n", "type": "long", "required": False}]

@@ -149,7 +149,7 @@ def test_nothing_is_given_up_unnoticed(cluster, admin, api, stream, subscriber, 
     admin.sqs.delete_queue(QueueUrl=url)
     put_letters(admin, stream, "bc")
     expect_batches(subscriber, "app-drop", ["b"], ["c"])
-    wait_for("a finding", 30, lambda: f"{dropping} has lost 1 record" in cluster.run("weirctl", "health", check=False).stdout)
+    wait_for("a finding", 30, lambda: f"rejected list --delivery {dropping}" in cluster.run("weirctl", "health", check=False).stdout)
 
     wait_for("its trouble", 30, lambda: "OnFailure queue" in cluster.run("weirctl", "delivery", "describe", waiting).stdout)
     assert batches(subscriber, "app-wait") == [["b"]]

@@ -132,16 +132,15 @@ def test_spellings_of_splunks_manual(delivery, indexer, path):
 
 @pytest.mark.parametrize("errors_have_ids", [True, False])
 def test_bad_events(delivery, indexer, errors_have_ids):
-    """Without a backup the delivery waits for the bad ones alone; no other event is indexed twice."""
+    """No other event is indexed twice."""
     def respond(request):
         status, reply = indexer.respond(request)
         return status, {name: value for name, value in reply.items() if name != "ackId" or status == 200 or errors_have_ids}
     bad = ['{"event": ""}', '{"event": "cut', '{"event": 0, "index": "other"}', "plain", '{"event": 0, "level": 1}']
     good = [json.dumps({"event": n, "index": "main"}) for n in range(1, 9)]
     delivery.to_splunk(respond)
-    delivery.start([bad[0], *good[:2], bad[1], *good[2:4], "", bad[2], *good[4:6], bad[3], good[6], bad[4], good[7]], "--hec-events")
-    delivery.waits_because("no --backup")
-    delivery.ctl("update", delivery.name, *delivery.backup)
+    delivery.start([bad[0], *good[:2], bad[1], *good[2:4], "", bad[2], *good[4:6], bad[3], good[6], bad[4], good[7]], "--hec-events",
+                   *delivery.backup)
     delivery.ends_with(lambda: (indexer.indexed, delivery.rejected()), (list(range(1, 9)), sorted(bad)))
     delivery.put(['{"event": 9}{"event": ""} {"event": 10}'])
     delivery.ends_with(lambda: (indexer.indexed[8:], delivery.rejected()), ([9, 10], sorted([*bad, bad[0]])))
@@ -285,7 +284,7 @@ def test_many_bad_rows_wait_for_the_log(delivery, redshift):
 
 def test_wrong_options_reject_nothing(delivery, redshift):
     delivery.load([json.dumps({"n": n}) for n in range(200)])
-    delivery.waits_because("--copy-options is wrong: Invalid digit")
+    delivery.waits_because("--copy-options is wrong: Redshift rejects the row, in column n")
     delivery.ctl("update", delivery.name, "--copy-options", "JSON 'auto'")
     delivery.ends_with(lambda: (redshift.rows, delivery.rejected()), (list(range(200)), []))
 

@@ -3,6 +3,7 @@ import base64
 import contextlib
 import itertools
 import json
+import pathlib
 import random
 import shutil
 
@@ -31,6 +32,8 @@ def database():
 def rig(cluster, database):
     made = Rig(cluster)
     made.ctl("target", "create", "db", "--postgres", database.url)
+    (file := pathlib.Path(cluster.dir, "no-directory")).touch()
+    made.ctl("target", "create", "broken", "--folder", str(file))  # as a backup, it holds up a window that has rejected a record
     return made
 
 
@@ -168,8 +171,8 @@ def test_a_correction_brings_no_old_change_back(table, subscribers):
     is_picky = True
     table.sql("CREATE TABLE $t (id int PRIMARY KEY, v text)")
     table.rig.ctl("target", "create", "picky", "--function", subscribers(respond).url)
-    table.deliver("id int, v string", [{"id": 1, "v": "old"}, {"id": 1, "v": "new"}], options=("--through", "picky"))
-    table.rig.waits(table.name, "backup")
+    table.deliver("id int, v string", [{"id": 1, "v": "old"}, {"id": 1, "v": "new"}], options=("--through", "picky", "--backup", "broken"))
+    table.rig.waits(table.name, "no-directory")
     is_picky = False
     table.ctl("update", "--backup", "lake")
     table.becomes([(1, "new")])
@@ -184,10 +187,11 @@ def test_a_repaired_function_loses_no_row(table, subscribers, first, second):
     table.sql("CREATE TABLE $t (id int, v text)")
     table.rig.ctl("target", "create", table.name, "--function", subscribers(respond).url)
     table.deliver("id int, v string", [{"id": 1, "v": first}, {"id": 2, "v": second}], keys=None, options=("--through", table.name))
-    table.rig.waits(table.name, "backup")
+    assert table.counted(2) == (1, 1)
     is_picky = False
     for verb, worker in itertools.product(("kill", "start"), table.rig.cluster.workers("delivery")):
         table.rig.cluster.local(verb, worker)
+    table.rig.cluster.run("weirctl", "rejected", "retry", "--delivery", table.name)
     table.becomes([(1, first), (2, second)])
 
 
@@ -203,8 +207,9 @@ def test_errors_that_have_moved_outlive_a_crash(table, subscribers, is_repaired,
     table.sql("CREATE TABLE $t (id int PRIMARY KEY, v text)")
     rig.ctl("target", "create", f"{name}-function", "--function", subscribers(respond).url)
     rig.ctl("target", "create", f"{name}-endpoint", "--http", endpoint.url)
-    rig.deliver(name, [odd := {"id": 1, "v": "odd"}, {"id": 2, "v": "even"}], "--target", f"{name}-endpoint", "--through", f"{name}-function")
-    rig.waits(name, "backup")
+    rig.deliver(name, [odd := {"id": 1, "v": "odd"}, {"id": 2, "v": "even"}], "--target", f"{name}-endpoint", "--through", f"{name}-function",
+                "--backup", "broken")
+    rig.waits(name, "no-directory")
     is_picky = not is_repaired
     table.ctl("update", "--target", "db", "--table", name, "--columns", "id int, v string", "--unique-keys", "id")
     wait_for("the errors move", 40, lambda: any(f"{name}, shardId-000000000000: pending records move" in rig.cluster.log(worker)
@@ -307,15 +312,16 @@ def test_a_repaired_function_with_partition_keys_waits_at_a_table(table, subscri
     table.target = f"{name}-changing"
     table.sql("CREATE TABLE $t (id int, v text)")
     rig.ctl("target", "create", table.target, "--folder", str(rig.lake))
-    table.deliver("id int, v string", [], keys=None, options=("--through", name, "--partition", "v=.v", "--prefix", "!{partitionKeyFromQuery:v}/"))
+    table.deliver("id int, v string", [], keys=None, options=("--through", name, "--partition", "v=.v", "--prefix", "!{partitionKeyFromQuery:v}/",
+                                                              "--backup", "broken"))
     rig.ctl("target", "update", table.target, "--postgres", table.database.url)
     rig.kill_worker()  # it knows the new target
     table.put(ODD, EVEN)
-    rig.waits(name, "backup")
+    rig.waits(name, "no-directory")
     failing.clear()
     rig.kill_worker()
     rig.waits(name, "partition keys")
-    table.ctl("update", "--partition", "", "--prefix", "")
+    table.ctl("update", "--partition", "", "--prefix", "", "--backup", "lake")
     rig.waits(name, "delivery release")
     table.ctl("release")
     table.becomes([(1, "odd"), (2, "even")])
@@ -384,7 +390,7 @@ def test_order_through_reshards_and_kills(table, cluster):
             INSERT INTO history VALUES (new.*); RETURN new; END $$;
         CREATE TRIGGER t AFTER INSERT OR UPDATE ON $t FOR EACH ROW EXECUTE FUNCTION in_order()""")
     table.deliver("id int, v int", [{"id": 0, "v": 0}])
-    table.rig.waits(table.name, "lock_not_available")
+    table.rig.waits(table.name, "SQLSTATE 55P03")
     for shards in "23":
         cluster.run("weirctl", "stream", "reshard", table.name, shards)
         put_round()

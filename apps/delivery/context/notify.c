@@ -3,11 +3,14 @@
 #include <string.h>
 
 #include "apps/delivery/context/worker.h"
+#include "apps/delivery/record/reason.h"
 #include "base/clock.h"
 #include "base/trace.h"
 
-void delivery_block(struct delivery *delivery, const char *trouble)
+void delivery_block(struct delivery *delivery, const char *why)
 {
+    char trouble[TROUBLE_BYTES];
+    (void)snprintf(trouble, sizeof(trouble), "%.*s", (int)reason_public_size(why), why);
     (void)pthread_mutex_lock(&delivery->lock);
     if (trouble[0] == '\0' || delivery->blocked_ms == 0) {
         delivery->blocked_ms = trouble[0] == '\0' ? 0 : clock_steady_ms();
@@ -19,8 +22,10 @@ void delivery_block(struct delivery *delivery, const char *trouble)
     (void)pthread_mutex_unlock(&delivery->lock);
 }
 
-void delivery_warn(struct delivery *delivery, uint32_t ms, const char *text)
+void delivery_warn(struct delivery *delivery, uint32_t ms, const char *why)
 {
+    char text[TROUBLE_BYTES];
+    (void)snprintf(text, sizeof(text), "%.*s", (int)reason_public_size(why), why);
     uint64_t until_ms = clock_steady_ms() + ms;
     trace(TRACE_WARNING, "delivery", "%s: %s", delivery->name, text);
     (void)pthread_mutex_lock(&delivery->lock);

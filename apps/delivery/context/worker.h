@@ -4,7 +4,7 @@
  *     function/     functions; a definition that reads a queue      a thread for each invocation
  *     transfer/     a window on its way to its target               the lane's thread, and helpers
  *     destination/  one file or folder for each type of target      the same
- *     redrive/      error objects are processed again               a thread each
+ *     redrive/      rejected records are tried again                a thread each
  *     running/      a definition's consumer, and a lane per shard   libweir's threads; a thread each
  *     server/       follows the definitions, and reports            one thread
  *
@@ -69,6 +69,8 @@ struct worker {
     struct list places;           /* struct place; `lock` */
     atomic_ullong places_changed; /* rises when a target is another one: what waits tries again */
     struct list redrives;         /* that were asked for; reconcile.c's */
+    struct list retries;          /* of rejected records; reconcile.c's */
+    uint64_t retries_due_ms;      /* ditto; steady */
     struct waiting *waiting;      /* `lock`: of all deliveries, for the metrics */
     size_t waiting_count;
     struct worker_watch watch;
@@ -164,7 +166,6 @@ struct delivery {
     struct committer committer;
     atomic_ullong gathered; /* its part of worker.gathered */
     atomic_ullong records, bytes, objects, object_bytes, gaps;
-    atomic_ullong skipped, skipped_at_ms;  /* as in struct report; steady */
     atomic_ullong gap_at_ms;               /* steady: of the last gap */
     char trouble[TROUBLE_BYTES];           /* what keeps it from delivering; "" */
     char bad_record[REPORT_RECORD_BYTES];  /* release_order.record */
@@ -223,6 +224,14 @@ struct lane_results {
     uint64_t resume_ms;  /* steady: storing has failed, and is not tried before; 0: it works */
 };
 
+/* For transfer/rewound.c: the shard's kept records of earlier runs. */
+struct lane_rewound {
+    uint32_t run; /* for which they were read; the first run has none */
+    uint32_t store;
+    struct rewound_record *list; /* by position */
+    size_t count, capacity;
+};
+
 struct lane {
     struct list node; /* delivery.lanes */
     struct delivery *delivery;
@@ -237,6 +246,7 @@ struct lane {
     struct window window;
     struct bundle open, sent;
     struct lane_results results; /* its thread's */
+    struct lane_rewound rewound; /* ditto */
     uint64_t first_arrival_ms;   /* Unix: of the open window's first record */
     uint64_t next_check_ms;      /* the arrival from which on a record may have another prefix */
     struct evaluator *evaluator; /* its thread's; NULL: none was needed */

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 
+#include "apps/delivery/record/reason.h"
 #include "base/cleanup.h"
 #include "base/sha256.h"
 #include "base/system_cas.h"
@@ -331,6 +332,28 @@ static bool is_in_value(const PGresult *result)
             strstr(context, "unnamed portal parameter") == context);
 }
 
+/* A trigger can put any value into a message of any code. */
+static bool may_quote_row(const struct sql *sql, const PGresult *result)
+{
+    const char *context = PQresultErrorField(result, PG_DIAG_CONTEXT);
+    return sql_may_be_row_error(sql->code, sql->is_in_value) || strcmp(sql->code, "XX000") == 0 ||
+           (context != NULL && strstr(context, "function") != NULL);
+}
+
+/* The context may also be: COPY orders, line 3: "a row, column and all". */
+static struct bytes column_of(const PGresult *result)
+{
+    const char *name = PQresultErrorField(result, PG_DIAG_COLUMN_NAME);
+    const char *context = PQresultErrorField(result, PG_DIAG_CONTEXT);
+    if (name != NULL || context == NULL || strncmp(context, "COPY ", 5) != 0) {
+        return bytes_of_string(name != NULL ? name : "");
+    }
+    const char *end = context + strcspn(context, ":"), *words = ", column ";
+    name = memmem(context, (size_t)(end - context), words, strlen(words));
+    name = name != NULL ? name + strlen(words) : end;
+    return bytes_of(name, (size_t)(end - name));
+}
+
 static enum status check_result(struct sql *sql, const struct target *target, PGresult *result,
                                 struct error *error)
 {
@@ -352,7 +375,16 @@ static enum status check_result(struct sql *sql, const struct target *target, PG
                          : strcmp(sql->code, "42P01") == 0  ? STATUS_NOT_FOUND
                          : strncmp(sql->code, "42", 2) == 0 ? STATUS_INVALID
                                                             : STATUS_UNAVAILABLE;
-    return error_set(error, status, "%s: %s%s%s", target->url, text, detail == NULL ? "" : ": ",
+    if (!may_quote_row(sql, result)) {
+        return error_set(error, status, "%s: %s%s%s", target->url, text,
+                         detail == NULL ? "" : PRIVATELY, detail == NULL ? "" : detail);
+    }
+    const char *constraint = PQresultErrorField(result, PG_DIAG_CONSTRAINT_NAME);
+    struct bytes column = column_of(result);
+    return error_set(error, status, "%s: SQLSTATE %s%s%.*s%s%s" PRIVATELY "%s%s%s", target->url,
+                     sql->code, column.size > 0 ? " in column " : "", (int)column.size,
+                     (const char *)column.data, constraint != NULL ? " of constraint " : "",
+                     constraint != NULL ? constraint : "", text, detail == NULL ? "" : ": ",
                      detail == NULL ? "" : detail);
 }
 

@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "apps/delivery/database/connection.h"
+#include "apps/delivery/record/reason.h"
 #include "base/cleanup.h"
 #include "lib/objects/credentials.h"
 
@@ -89,8 +90,9 @@ static enum status read_log(struct sql *sql, const struct target *target, struct
     out->rows = arena_take(&out->arena, ((size_t)count + 1) * sizeof(*out->rows));
     for (int i = 0; i < count && !out->arena.failed; i++) {
         const char *column = PQgetvalue(result, i, 1);
-        struct bytes why = arena_format(&out->arena, "%s%s%s", PQgetvalue(result, i, 2),
-                                        column[0] != '\0' ? ", in column " : "", column);
+        struct bytes why =
+            arena_format(&out->arena, "Redshift rejects the row%s%s" PRIVATELY "%s",
+                         column[0] != '\0' ? ", in column " : "", column, PQgetvalue(result, i, 2));
         out->rows[out->count++] = (struct skipped_row){
             .line = strtoull(PQgetvalue(result, i, 0), NULL, 10), .why = (const char *)why.data};
     }

@@ -19,7 +19,7 @@
 #include "lib/record/scan.h"
 #include "lib/record/times.h"
 
-enum { CELL_BYTES = 64, SHOWN_BYTES = 40, ARRAY_DIMENSIONS_MAX = 6 };
+enum { CELL_BYTES = 64, ARRAY_DIMENSIONS_MAX = 6 };
 
 static const char null_text[] = "\\N";
 
@@ -389,11 +389,10 @@ static enum status check_values(const struct columns *columns, const struct rows
             why = why_still_encoded(&columns->column[i], table[i], &cells[i]);
         }
         if (why != NULL) {
-            struct bytes shown = utf8_cut(cells[i].text, SHOWN_BYTES);
-            return error_set(error, STATUS_VALIDATION,
-                             "Data does not match the table. Column %.40s cannot take '%.*s': %s.",
-                             columns->column[i].database_name, (int)shown.size,
-                             (const char *)shown.data, why);
+            return error_set(
+                error, STATUS_VALIDATION,
+                "Data does not match the table. Column %.40s cannot take the value: %s.",
+                columns->column[i].database_name, why);
         }
     }
     return STATUS_OK;
@@ -523,8 +522,7 @@ static enum status add_objects(struct row_reader *reader, struct bytes record,
             status = status == STATUS_OK ? end_row(rows, &row, item) : status;
         } else if (status == STATUS_INVALID || status == STATUS_VALIDATION) {
             receipt->refused++;
-            status =
-                convert_fail(row.source, item->arrival_ms, status, error.text, &receipt->failed);
+            status = convert_fail(row.source, item, status, error.text, &receipt->failed);
         }
     }
     return status == STATUS_NOT_FOUND ? STATUS_OK : status;

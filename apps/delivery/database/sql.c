@@ -11,6 +11,7 @@
 #include "apps/delivery/database/table.h"
 #include "apps/delivery/database/upsert.h"
 #include "apps/delivery/record/failure.h"
+#include "apps/delivery/record/reason.h"
 #include "base/array.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
@@ -196,6 +197,9 @@ static enum status check_table(struct load *load, bool with_catalog, struct erro
                      ? upsert_check(&load->upsert, may_delete, error)
                      : sql_copy(load->sql, load->target, (const char *)load->statement.data,
                                 (struct bytes){0}, error);
+        if (status != STATUS_OK) {
+            reason_reveal(error->text); /* it has sent no row */
+        }
     }
     if (status == STATUS_OK && with_catalog && !load->is_catalog_checked) {
         load->is_catalog_checked = true;
@@ -211,7 +215,7 @@ static enum status refuse(struct load *load, size_t at, const char *code, const 
                                     .text = text,
                                     .record = load->rows.records[at],
                                     .attempts = load->parcel->attempts,
-                                    .arrival_ms = load->rows.items[at]->arrival_ms,
+                                    .item = *load->rows.items[at],
                                     .ended_ms = clock_unix_ms()};
     if (record_is_blank(failure.record)) {
         return STATUS_OK;
@@ -233,9 +237,6 @@ static enum status copy_range(struct load *load, size_t first, size_t count, str
 {
     struct sql *sql = load->sql;
     const struct target *target = load->target;
-    if (load->receipt->refused > 0 && load->parcel->spec->backup[0] == '\0') {
-        return STATUS_OK; /* nothing will be committed */
-    }
     enum status status = sql_run(sql, target, "SAVEPOINT weir", error);
     if (status != STATUS_OK) {
         return status;

@@ -2,6 +2,7 @@
  * by 200 and the request's id. */
 #include "apps/delivery/destination/http.h"
 #include "apps/delivery/format/format.h"
+#include "apps/delivery/record/reason.h"
 #include "base/cleanup.h"
 #include "base/json.h"
 #include "base/json_reader.h"
@@ -103,7 +104,9 @@ static enum status endpoint_send(struct sink *sink, const struct target *target,
     x.body = buf_bytes(&body);
     status = exchange_run(curl, target, &x, error);
     if (status == STATUS_OK && x.code != 200) {
-        return exchange_refused(&x, target, error);
+        status = exchange_refused(&x, target, error);
+        reason_hide_after(error->text, RESPONSE_WORDS);
+        return status;
     }
     if (status == STATUS_OK && !names_it(&x.answer, id)) {
         return error_set(error, STATUS_UNAVAILABLE,

@@ -226,7 +226,8 @@ static enum status refuse_skipped(struct load *load, size_t first, size_t count,
             continue;
         }
         failure.text = skipped->rows[next].why;
-        failure.arrival_ms = failure.ended_ms = item->arrival_ms;
+        failure.item = *item;
+        failure.ended_ms = item->arrival_ms;
         if (failure_write(&failure, &p->receipt.failed) != STATUS_OK) {
             return error_set(error, STATUS_NO_MEMORY, "out of memory");
         }

@@ -5,6 +5,7 @@
 #include "apps/delivery/destination/http.h"
 #include "apps/delivery/destination/search.h"
 #include "apps/delivery/record/failure.h"
+#include "apps/delivery/record/reason.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/date.h"
@@ -265,11 +266,8 @@ static bool has_any(const char *text, const char *const *parts)
     return *parts != NULL;
 }
 
-enum search_blame search_blame(int64_t code, const char *type, const char *reason)
+static bool names_index(const char *type, const char *reason)
 {
-    static const char *const of_document[] = {
-        "parsing_exception", "parse_exception",  "mapper_exception",         "mapping_exception",
-        "x_content",         "script_exception", "fail_processor_exception", NULL};
     static const char *const of_index[] = {
         "index_",          "_index", "validation_exception", "cluster_block", "alias",
         "routing_missing", NULL};
@@ -281,6 +279,14 @@ enum search_blame search_blame(int64_t code, const char *type, const char *reaso
         "only write ops",      "index template",
         "unknown setting",     "Document ID is not supported",
         "more than one index", NULL};
+    return has_any(type, of_index) || has_any(reason, reasons_of_index);
+}
+
+enum search_blame search_blame(int64_t code, const char *type, const char *reason)
+{
+    static const char *const of_document[] = {
+        "parsing_exception", "parse_exception",  "mapper_exception",         "mapping_exception",
+        "x_content",         "script_exception", "fail_processor_exception", NULL};
     if (strstr(reason, "ailed to parse mapping") != NULL) { /* of a template, for a new index */
         return SEARCH_BLAMES_INDEX;
     }
@@ -288,7 +294,7 @@ enum search_blame search_blame(int64_t code, const char *type, const char *reaso
         ((code == CODE_BAD || code == 500) && has_any(type, of_document))) {
         return SEARCH_BLAMES_DOCUMENT;
     }
-    if (code != CODE_BAD || has_any(type, of_index) || has_any(reason, reasons_of_index)) {
+    if (code != CODE_BAD || names_index(type, reason)) {
         return SEARCH_BLAMES_INDEX;
     }
     return strcmp(type, "illegal_argument_exception") == 0 ? SEARCH_BLAMES_DOCUMENT
@@ -328,7 +334,7 @@ static enum status write_failure(const struct parcel *parcel, const struct docum
                                     .text = text,
                                     .record = document->record,
                                     .attempts = parcel->attempts,
-                                    .arrival_ms = document->item->arrival_ms,
+                                    .item = *document->item,
                                     .ended_ms = clock_unix_ms(),
                                     .document = parcel->spec->no_ids ? "" : document->name,
                                     .index = index};
@@ -344,7 +350,7 @@ static enum status refuse(const struct parcel *parcel, const struct document *do
     char code[24] = "400", text[2 * TEXT_BYTES] = "The record is not a JSON object";
     if (document->is_sent) {
         (void)snprintf(code, sizeof(code), "%lld", (long long)document->outcome.code);
-        (void)snprintf(text, sizeof(text), "%s: %s", document->outcome.type,
+        (void)snprintf(text, sizeof(text), "%s" PRIVATELY "%s", document->outcome.type,
                        document->outcome.reason);
     }
     return write_failure(parcel, document, code, text, receipt);
@@ -394,8 +400,10 @@ static enum status settle(const struct target *target, const struct parcel *parc
                            trouble->code == 403   ? STATUS_DENIED
                            : trouble->code == 404 ? STATUS_NOT_FOUND
                                                   : STATUS_UNAVAILABLE,
-                           "%s rejects documents (%lld %s: %s)", url_shown(target->url).text,
-                           (long long)trouble->code, trouble->type, trouble->reason);
+                           "%s rejects documents with %lld %s%s%s", url_shown(target->url).text,
+                           (long long)trouble->code, trouble->type,
+                           names_index(trouble->type, trouble->reason) ? ": " : PRIVATELY,
+                           trouble->reason);
 }
 
 static enum status search_send(struct sink *sink, const struct target *target,
@@ -425,8 +433,10 @@ static enum status search_send(struct sink *sink, const struct target *target,
     receipt->tried = count;
     if (body.size > 0) { /* else there is no JSON in all of it */
         status = exchange_run(curl, target, &x, error);
-        status =
-            status == STATUS_OK && x.code != 200 ? exchange_refused(&x, target, error) : status;
+        if (status == STATUS_OK && x.code != 200) {
+            status = exchange_refused(&x, target, error);
+            reason_hide_after(error->text, RESPONSE_WORDS);
+        }
         if (status == STATUS_OK && !read_outcomes(&x.answer, documents, count)) {
             status = error_set(error, STATUS_UNAVAILABLE,
                                "the response of %s is not that of Elasticsearch or OpenSearch",

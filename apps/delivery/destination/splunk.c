@@ -12,6 +12,7 @@
 
 #include "apps/delivery/destination/http.h"
 #include "apps/delivery/record/failure.h"
+#include "apps/delivery/record/reason.h"
 #include "base/array.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
@@ -185,8 +186,7 @@ static enum status keep_refused(const struct call *call, const struct event *eve
                                     .text = (const char *)call->reasons.data + event->why,
                                     .record = bytes_of(event->data, event->size),
                                     .attempts = call->parcel->attempts,
-                                    .arrival_ms =
-                                        call->parcel->group->items[event->record].arrival_ms,
+                                    .item = call->parcel->group->items[event->record],
                                     .ended_ms = clock_unix_ms()};
     receipt->refused++;
     return failure_write(&failure, &receipt->failed);
@@ -428,6 +428,10 @@ static enum status send_next(struct call *call, struct error *error)
     }
     const char *path = call->parcel->spec->envelopes ? "event" : "raw";
     enum status status = post(call, path, buf_bytes(&body), &response, error);
+    if (status != STATUS_OK &&
+        (!value_has(response.json, "code") || blames_event(call, &response, count))) {
+        reason_hide_after(error->text, RESPONSE_WORDS);
+    }
     int64_t id = ack_id_of(&response);
     if (id >= 0 && call->ack_count > 0 && id <= call->acks[call->ack_count - 1].id) {
         start_over(call);

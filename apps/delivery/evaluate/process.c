@@ -10,6 +10,7 @@
 
 #include "apps/delivery/evaluate/evaluate.h"
 #include "apps/delivery/evaluate/talk.h"
+#include "apps/delivery/record/reason.h"
 #include "base/cleanup.h"
 
 enum { MEMORY = 256 * 1024 * 1024, SECONDS = 5, WHY_BYTES = 200, KEYS_BYTES_MAX = 16 * 1024 };
@@ -162,13 +163,16 @@ static enum status add_values(jv values, struct buf *out)
     return status;
 }
 
+/* jq's messages quote values. */
 static enum status add_refusal(jv refusal, const char *otherwise, struct buf *out)
 {
+    char text[WHY_BYTES];
     jv why = jv_invalid_get_msg(refusal);
-    enum status status =
-        refuse(jv_get_kind(why) == JV_KIND_STRING ? jv_string_value(why) : otherwise, out);
+    bool has_message = jv_get_kind(why) == JV_KIND_STRING;
+    (void)snprintf(text, sizeof(text), "The jq expression has failed" PRIVATELY "%s",
+                   has_message ? jv_string_value(why) : "");
     jv_free(why);
-    return status;
+    return refuse(has_message ? text : otherwise, out);
 }
 
 static enum status evaluate(jq_state *jq, uint64_t arrival_ms, struct bytes record, struct buf *out)

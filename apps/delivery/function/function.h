@@ -5,6 +5,8 @@
 
 /* invoke.c and transform.c */
 
+#define LISTED_AS_FAILED "the function has listed it in batchItemFailures"
+
 struct function_call {
     const struct spec *spec;
     struct lambda_event *event;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "apps/delivery/function/invoke.h"
+#include "apps/delivery/record/reason.h"
 #include "base/cleanup.h"
 #include "base/url.h"
 #include "lib/function/function.h"
@@ -30,6 +31,12 @@ enum status invoke_run(CURL *curl, const struct target *target, struct invocatio
     return status == STATUS_OK ? status : error_set(error, status, "%s", why.text);
 }
 
+void invoke_hide_response(struct error *error)
+{
+    reason_hide_after(error->text, RESPONSE_WORDS);
+    reason_hide_after(error->text, "the function failed:");
+}
+
 static enum status invoke_post(CURL *curl, const struct target *target, struct function_call *call,
                                struct error *error)
 {
@@ -46,6 +53,9 @@ static enum status invoke_post(CURL *curl, const struct target *target, struct f
     struct invocation invocation = {0};
     enum status status = event->json.failed ? error_set(error, STATUS_NO_MEMORY, "out of memory")
                                             : invoke_run(curl, target, &invocation, &batch, error);
+    if (status != STATUS_OK && event->count > 0) {
+        invoke_hide_response(error);
+    }
     call->result = invocation.result;
     exchange_release(&invocation.http);
     return status;

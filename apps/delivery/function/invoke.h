@@ -22,3 +22,5 @@ struct invoke_batch {
 /* Runs an invocation (lib/function) on this thread. The caller releases it. */
 NODISCARD enum status invoke_run(CURL *curl, const struct target *target, struct invocation *call,
                                  const struct invoke_batch *batch, struct error *error);
+/* After invoke_run() has failed with records, which the function's words may quote: record/reason.h. */
+void invoke_hide_response(struct error *error);

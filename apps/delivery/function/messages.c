@@ -3,6 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "apps/delivery/record/failure.h"
+#include "apps/delivery/record/reason.h"
+#include "apps/rejected/rejected.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/hash.h"
@@ -179,11 +182,59 @@ static size_t invoke_from(struct message_batch *batch, struct sink *sink, size_t
 static void remember_failure(const struct message_batch *batch)
 {
     (void)pthread_mutex_lock(&batch->suspects->lock);
-    flow_reason_copy(batch->suspects->last_failure,
-                     batch->error.text[0] != '\0'
-                         ? batch->error.text
-                         : "the function has listed it in batchItemFailures");
+    (void)snprintf(batch->suspects->last_failure, FLOW_REASON_BYTES, "%s",
+                   batch->error.text[0] != '\0' ? batch->error.text : LISTED_AS_FAILED);
     (void)pthread_mutex_unlock(&batch->suspects->lock);
+}
+
+static void recall_failure(const struct message_batch *batch, char out[FLOW_REASON_BYTES])
+{
+    (void)pthread_mutex_lock(&batch->suspects->lock);
+    const char *last = batch->suspects->last_failure;
+    (void)snprintf(out, FLOW_REASON_BYTES, "%s",
+                   last[0] != '\0' ? last : "the message was not deleted in its last receive");
+    (void)pthread_mutex_unlock(&batch->suspects->lock);
+}
+
+/* Spent messages stay in their queue until they are kept. Before an upgrade is finished, the dead-letter
+ * queue is their only place. */
+static void keep_spent(struct message_batch *batch)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    Weir__RejectedRecord *records[WEIR_QUEUE_BATCH_MAX];
+    struct rejected_batch spent = {.owner = batch->delivery->id,
+                                   .source = batch->plan->spec.source,
+                                   .is_queue = true,
+                                   .records = records};
+    struct weir_error why = {.text = "out of memory"};
+    char reason[FLOW_REASON_BYTES];
+    recall_failure(batch, reason);
+    reason_reveal(reason);
+    for (size_t i = 0; i < batch->received->count; i++) {
+        Weir__RejectedRecord *record =
+            batch->fates[i] == FATE_SPENT
+                ? rejected_of_message(&batch->received->messages[i], &arena)
+                : NULL;
+        if (record != NULL) {
+            record->code = (char *)(uintptr_t)FUNCTION_ERROR;
+            record->reason = reason;
+            record->version = batch->plan->version;
+            records[spent.count++] = record;
+        }
+    }
+    enum weir_status status =
+        arena.failed ? WEIR_NO_MEMORY
+                     : rejected_keep(batch->delivery->worker->client, &spent, SETTLE_CALL_MS, &why);
+    if (status == WEIR_OK || status == WEIR_UNSUPPORTED) {
+        return;
+    }
+    (void)error_set(&batch->error, (enum status)status, "cannot keep a rejected message: %s",
+                    why.text);
+    batch->is_outage = true;
+    batch->spent_count = 0;
+    for (size_t i = 0; i < batch->received->count; i++) {
+        batch->fates[i] = batch->fates[i] == FATE_SPENT ? FATE_UNTRIED : batch->fates[i];
+    }
 }
 
 /* Returns the ticket. */
@@ -197,11 +248,9 @@ static uint64_t send_outcomes(const struct message_batch *batch)
         increment.filtered += batch->fates[i] == FATE_FILTERED;
     }
     char reason[FLOW_REASON_BYTES];
-    (void)pthread_mutex_lock(&batch->suspects->lock);
-    memcpy(reason, batch->suspects->last_failure, sizeof(reason));
-    (void)pthread_mutex_unlock(&batch->suspects->lock);
-    increment_add(&increment, OUTCOME_REJECTED, batch->spent_count,
-                  reason[0] != '\0' ? reason : "the message was not deleted in its last receive");
+    recall_failure(batch, reason);
+    reason[reason_public_size(reason)] = '\0';
+    increment_add(&increment, OUTCOME_REJECTED, batch->spent_count, reason);
     return worker_count_as(batch->delivery->worker->process, &increment, COUNT_URGENT);
 }
 
@@ -234,6 +283,9 @@ void messages_invoke(struct message_batch *batch, struct sink *sink, const atomi
             batch->fates[i] = FATE_SPENT;
             batch->spent_count++;
         }
+    }
+    if (batch->spent_count > 0) {
+        keep_spent(batch);
     }
     batch->event_max = batch->plan->spec.batch;
     for (size_t next = 0; next < batch->received->count && !batch->is_outage && !*is_aborted;) {

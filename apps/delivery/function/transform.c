@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "apps/delivery/function/invoke.h"
+#include "apps/delivery/record/reason.h"
 #include "base/cleanup.h"
 #include "base/json.h"
 #include "base/json_reader.h"
@@ -326,7 +327,7 @@ static enum status read_exception(struct json_reader *json, struct verdicts *ver
         return status;
     }
     message = utf8_cut(message, EXCEPTION_BYTES);
-    struct bytes why = arena_format(&verdicts->arena, "The function has failed: %.*s",
+    struct bytes why = arena_format(&verdicts->arena, "The function has failed" PRIVATELY "%.*s",
                                     (int)message.size, (const char *)message.data);
     fail_all(verdicts, why);
     return STATUS_OK;
@@ -385,6 +386,7 @@ static enum status transform(CURL *curl, const struct target *target, struct byt
     if (invocation.http.code == 200) {
         bool has_failed = status != STATUS_OK;
         if (has_failed) {
+            invoke_hide_response(&why);
             fail_all(call->verdicts, arena_format(arena, "%s", why.text));
         }
         status = read_answer(&invocation.http.answer, has_failed, call) == STATUS_NO_MEMORY ||
@@ -397,6 +399,7 @@ static enum status transform(CURL *curl, const struct target *target, struct byt
         status = exchange_refused(&invocation.http, target, &why);
     }
     exchange_release(&invocation.http);
+    invoke_hide_response(&why);
     return status == STATUS_OK ? status : error_set(error, status, "%s", why.text);
 }
 

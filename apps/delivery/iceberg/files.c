@@ -211,7 +211,7 @@ static bool is_deletion_without_keys(const struct iceberg_writer *w, const struc
 
 /* `status` is what row_read() said. */
 static enum status apply_row(struct filing *f, const struct row *row, enum status status,
-                             uint64_t arrival_ms)
+                             const struct item *item)
 {
     if (status == STATUS_OK && is_deletion_without_keys(f->writer, row)) {
         status = error_set(&f->why, STATUS_VALIDATION,
@@ -224,7 +224,7 @@ static enum status apply_row(struct filing *f, const struct row *row, enum statu
             return STATUS_OK;
         }
         f->out->rejected++;
-        return convert_fail(row->source, arrival_ms, status, f->why.text, &f->out->failed);
+        return convert_fail(row->source, item, status, f->why.text, &f->out->failed);
     }
     return status == STATUS_EXISTS ? STATUS_OK : status;
 }
@@ -232,7 +232,7 @@ static enum status apply_row(struct filing *f, const struct row *row, enum statu
 /* ---- records ---- */
 
 /* It has any number of objects. */
-static enum status apply_record(struct filing *f, struct bytes record, uint64_t arrival_ms)
+static enum status apply_record(struct filing *f, struct bytes record, const struct item *item)
 {
     enum status status = STATUS_OK, read;
     struct row row;
@@ -240,14 +240,13 @@ static enum status apply_record(struct filing *f, struct bytes record, uint64_t 
            (read = row_read(&f->reader, &record, &row, &f->why)) != STATUS_NOT_FOUND) {
         bool must_wait =
             f->writer->keys.count > 0 && read != STATUS_NO_MEMORY && scan_trimmed(record).size > 0;
-        status =
-            must_wait ? remember(&f->earlier, row.source) : apply_row(f, &row, read, arrival_ms);
+        status = must_wait ? remember(&f->earlier, row.source) : apply_row(f, &row, read, item);
     }
     while (status == STATUS_OK && f->earlier.count > 0) {
         struct bytes object = f->earlier.at[--f->earlier.count];
         read = row_read(&f->rereader, &object, &row, &f->why);
         row.source = f->earlier.at[f->earlier.count];
-        status = apply_row(f, &row, read, arrival_ms);
+        status = apply_row(f, &row, read, item);
     }
     return status;
 }
@@ -259,7 +258,7 @@ static enum status apply_forwards(struct filing *f, const struct group *group)
     const struct item *item;
     enum status status = STATUS_OK;
     while (status == STATUS_OK && (item = group_next(&in, &record)) != NULL) {
-        status = apply_record(f, record, item->arrival_ms);
+        status = apply_record(f, record, item);
     }
     return status;
 }
@@ -271,12 +270,12 @@ static enum status apply_backwards(struct filing *f, const struct group *group)
     for (size_t i = group->records; offset > 0 && status == STATUS_OK; i--) {
         const struct item *item = &group->items[i - 1];
         offset -= (size_t)item->size + item->behind;
-        status = apply_record(f, bytes_of(group->data.data + offset, item->size), item->arrival_ms);
+        status = apply_record(f, bytes_of(group->data.data + offset, item->size), item);
     }
     return status;
 }
 
-/* The backup has the rejected changes in their original order. */
+/* Rejected changes are kept in their original order. */
 static enum status reverse_lines(struct buf *lines)
 {
     struct buf reversed = {0};

@@ -1,6 +1,8 @@
 /* Records on their way to a target that takes records, and not objects. */
 #pragma once
 
+#include <weir/client.h>
+
 #include "apps/delivery/record/origin.h"
 #include "base/arena.h"
 #include "lib/delivery/event/event.h"
@@ -25,6 +27,13 @@ struct skipped_rows {
     struct arena arena;
 };
 
+/* Where a record is in its source. */
+struct record_place {
+    struct weir_position position;
+    uint32_t sub_sequence;
+    bool is_known;
+};
+
 struct parcel {
     const char *delivery; /* its name */
     const struct spec *spec;
@@ -46,6 +55,7 @@ struct parcel {
     struct skipped_rows *skipped; /* ditto: to fill, or NULL. A trial then skips all bad rows */
     /* Of a redrive: by an item's index the id that its document had before, or NULL. */
     const char *const *documents;
+    const struct record_place *places; /* ditto */
     /* Of a window, else NULL: whether no other worker can have its shard by now. */
     bool (*is_leased)(const void *lease);
     const void *lease;

@@ -148,6 +148,7 @@ enum status bundle_add(struct bundle *b, struct group *group, struct bytes data,
     if (status == STATUS_OK && !ARRAY_ROOM(group->items, group->records, group->capacity)) {
         status = STATUS_NO_MEMORY;
     }
+    b->added = (struct bundle_addition){data, (size_t)(group - b->groups), group->data.size};
     if (status == STATUS_OK && data.size + behind.size > 0) {
         status = buf_append(&group->data, data.data, data.size);
         status = status == STATUS_OK ? buf_append(&group->data, behind.data, behind.size) : status;
@@ -193,6 +194,7 @@ void bundle_release(struct bundle *b)
     buf_release(&b->inherited);
     buf_release(&b->schemas);
     buf_release(&b->origins);
+    buf_release(&b->sources);
     for (size_t i = 0; i < b->count; i++) {
         free((void *)(uintptr_t)b->groups[i].id.data);
         free(b->groups[i].items);

@@ -27,6 +27,31 @@ struct item {
     uint32_t behind : 7; /* of the delimiter that follows */
 };
 
+enum { ITEM_OFFSET_BITS = 48 };
+
+static inline uint64_t item_index(uint32_t generation, uint64_t offset)
+{
+    return (uint64_t)generation << ITEM_OFFSET_BITS | offset;
+}
+
+static inline uint32_t index_generation(uint64_t index)
+{
+    return (uint32_t)(index >> ITEM_OFFSET_BITS);
+}
+
+static inline uint64_t index_offset(uint64_t index)
+{
+    return index & ((UINT64_C(1) << ITEM_OFFSET_BITS) - 1);
+}
+
+/* By their positions. */
+static inline int item_compare(const struct item *a, const struct item *b)
+{
+    return a->index != b->index
+               ? (a->index > b->index) - (a->index < b->index)
+               : (a->sub_sequence > b->sub_sequence) - (a->sub_sequence < b->sub_sequence);
+}
+
 /* Records that go into one object. */
 struct group {
     struct bytes id;        /* the key's values one after another, or the kind of error; ours */
@@ -55,10 +80,15 @@ struct bundle {
     struct buf inherited;    /* for the first group that gets a record */
     struct buf schemas;      /* that the records have stated: debezium_options.schemas */
     struct buf origins;      /* the records' details, if the definition uses them: origin.h */
+    struct buf sources;      /* the records as they were read: source.h */
     uint64_t filtered;       /* records that a filter or the function has left out */
     struct item last;        /* of the data or errors that were added */
     bool has_last;
     bool may_share_positions; /* their positions did not always rise, as after a split */
+    struct bundle_addition {  /* the last one */
+        struct bytes from;    /* only to be compared */
+        size_t group, at;     /* where its copy is */
+    } added;
 };
 
 /* The group of these values, made when it is not there. NULL: out of memory. */

@@ -79,8 +79,8 @@ const char *convert_extension(const struct spec *spec)
 
 /* ---- records ---- */
 
-enum status convert_fail(struct bytes one, uint64_t arrival_ms, enum status why, const char *text,
-                         struct buf *failed)
+enum status convert_fail(struct bytes one, const struct item *item, enum status why,
+                         const char *text, struct buf *failed)
 {
     const struct failure failure = {.type = FAILED_CONVERSION,
                                     .code = why == STATUS_VALIDATION
@@ -89,14 +89,14 @@ enum status convert_fail(struct bytes one, uint64_t arrival_ms, enum status why,
                                     .text = text,
                                     .record = one,
                                     .attempts = 1,
-                                    .arrival_ms = arrival_ms,
-                                    .ended_ms = arrival_ms};
+                                    .item = *item,
+                                    .ended_ms = item->arrival_ms};
     return failure_write(&failure, failed);
 }
 
 /* Any number of objects, one after another. */
-static enum status add_record(struct row_reader *reader, struct bytes record, uint64_t arrival_ms,
-                              struct file *to, struct buf *failed)
+static enum status add_record(struct row_reader *reader, struct bytes record,
+                              const struct item *item, struct file *to, struct buf *failed)
 {
     struct error error;
     struct row row;
@@ -106,7 +106,7 @@ static enum status add_record(struct row_reader *reader, struct bytes record, ui
         if (status == STATUS_OK) {
             status = file_add(to, row.cells);
         } else if (status == STATUS_INVALID || status == STATUS_VALIDATION) {
-            status = convert_fail(row.source, arrival_ms, status, error.text, failed);
+            status = convert_fail(row.source, item, status, error.text, failed);
         }
     }
     return status == STATUS_NOT_FOUND ? STATUS_OK : status;
@@ -124,7 +124,7 @@ static enum status convert_group(const struct spec *spec, const struct columns *
     const struct item *item;
     enum status status = file_new(spec, columns, out, &to) ? STATUS_OK : STATUS_NO_MEMORY;
     while (status == STATUS_OK && (item = group_next(&in, &record)) != NULL) {
-        status = add_record(&reader, record, item->arrival_ms, &to, failed);
+        status = add_record(&reader, record, item, &to, failed);
     }
     return status == STATUS_OK ? file_finish(&to) : status;
 }

@@ -20,5 +20,5 @@ NODISCARD enum status convert_counting(const struct spec *spec, const struct col
                                        struct column_notices *notices);
 
 /* Appends the line for a part of a record that row_read() has rejected with `why`. NO_MEMORY. */
-NODISCARD enum status convert_fail(struct bytes one, uint64_t arrival_ms, enum status why,
+NODISCARD enum status convert_fail(struct bytes one, const struct item *item, enum status why,
                                    const char *text, struct buf *failed);

@@ -38,7 +38,7 @@ enum status record_fail(struct bytes data, const struct item *item, const char *
                                     .text = text,
                                     .record = data,
                                     .attempts = 1,
-                                    .arrival_ms = item->arrival_ms,
+                                    .item = *item,
                                     .ended_ms = item->arrival_ms,
                                     .origin = origin_of(buf_bytes(&bundle->origins), item),
                                     .function = function};

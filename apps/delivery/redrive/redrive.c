@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "apps/delivery/redrive/overlap.h"
 #include "apps/delivery/transfer/transfer.h"
 #include "base/array.h"
 #include "base/cleanup.h"
@@ -30,15 +31,6 @@ struct object redrive_object_at(const struct redrive *r, const char *key)
 
 /* ---- one object ---- */
 
-static struct bytes take_line(struct bytes *text)
-{
-    const uint8_t *end = text->size == 0 ? NULL : memchr(text->data, '\n', text->size);
-    size_t size = end == NULL ? text->size : (size_t)(end - text->data);
-    struct bytes line = bytes_of(text->data, size);
-    *text = bytes_of(text->data + size + (end != NULL), text->size - size - (end != NULL));
-    return line;
-}
-
 void errors_release(struct errors *errors)
 {
     bundle_release(&errors->bundle);
@@ -48,10 +40,16 @@ void errors_release(struct errors *errors)
 
 enum status errors_read(struct bytes text, struct errors *out)
 {
-    enum status status = STATUS_OK;
+    size_t most = 1;
+    for (size_t i = 0; i < text.size; i++) {
+        most += text.data[i] == '\n';
+    }
+    out->places = arena_take(&out->arena, most * sizeof(*out->places));
+    out->is_rejected_again = arena_take(&out->arena, most * sizeof(*out->is_rejected_again));
+    enum status status = out->arena.failed ? STATUS_NO_MEMORY : STATUS_OK;
     while (text.size > 0 && status == STATUS_OK) {
         AUTO(arena_release) struct arena arena = {0};
-        struct bytes line = take_line(&text);
+        struct bytes line = failure_take_line(&text);
         struct failure failure;
         if (line.size == 0) {
             continue;
@@ -59,11 +57,16 @@ enum status errors_read(struct bytes text, struct errors *out)
         if (!failure_read(line, &arena, &failure)) {
             return STATUS_INVALID;
         }
-        const struct item item = {.index = out->count, .arrival_ms = failure.arrival_ms};
+        const struct item item = {.index = out->count, .arrival_ms = failure.item.arrival_ms};
         struct group *group = bundle_group(&out->bundle, FAILED_PROCESSING, NULL, 0, 0);
         if (group == NULL || !ARRAY_ROOM(out->documents, out->count, out->capacity)) {
             return STATUS_NO_MEMORY;
         }
+        struct record_place *place = &out->places[out->count];
+        place->sub_sequence = failure.item.sub_sequence;
+        place->is_known =
+            failure.sequence_number != NULL &&
+            weir_sequence_number_parse(failure.sequence_number, &place->position) == WEIR_OK;
         out->documents[out->count++] =
             failure.document == NULL
                 ? NULL
@@ -200,8 +203,11 @@ static bool redrive_object(struct redrive *r, struct error_object *source)
     if (!redrive_fetch_errors(r, source, &body)) {
         return false;
     }
-    enum status status = errors_read(buf_bytes(&body), &errors);
-    if (errors.count == 0 && status != STATUS_NO_MEMORY) {
+    AUTO(buf_release) struct buf lines = {0};
+    enum status status = overlap_filter(r, buf_bytes(&body), &lines);
+    status = status == STATUS_OK ? errors_read(buf_bytes(&lines), &errors) : status;
+    bool is_retried = status == STATUS_OK && lines.size == 0 && !record_is_blank(buf_bytes(&body));
+    if (errors.count == 0 && status != STATUS_NO_MEMORY && !is_retried) {
         return true; /* these are no errors */
     }
     if (status != STATUS_OK) { /* before any is delivered: the next redrive would do it again */
@@ -211,7 +217,8 @@ static bool redrive_object(struct redrive *r, struct error_object *source)
         return true;
     }
     source->records = errors.count;
-    if (!redrive_deliver(r, source, &errors, &failed)) {
+    if (!is_retried &&
+        (!redrive_deliver(r, source, &errors, &failed) || !overlap_close(r, &errors))) {
         return false;
     }
     redrive_report_leftovers(r, source);
@@ -371,7 +378,7 @@ static bool redrive_all(struct redrive *r)
 {
     r->leftovers = (struct leftovers){.delivery = r->name, .stop = &r->stop};
     r->first_version = r->plan->version;
-    if (!list_errors(r)) {
+    if (!list_errors(r) || !overlap_load(r)) {
         return false;
     }
     redrive_search_leftovers(r);
@@ -410,6 +417,7 @@ void redrive_work(struct redrive *r)
         buf_release(&r->objects[i].markers);
     }
     free(r->objects);
+    free(r->overlap.list);
     buf_release(&r->keys);
     leftovers_release(&r->leftovers);
     sink_free(r->sink);

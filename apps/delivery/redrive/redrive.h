@@ -23,12 +23,22 @@ struct errors {
     struct bundle bundle;
     const char **documents; /* of each: its id at a search service, or NULL */
     size_t count, capacity;
-    struct arena arena; /* of the ids */
+    struct record_place *places;    /* these two: of each */
+    atomic_bool *is_rejected_again; /* the transfer sets them */
+    struct arena arena;             /* of the ids and those two */
 };
 
 void errors_release(struct errors *errors);
 /* INVALID: line out->count + 1 is no record of an error. NO_MEMORY. */
 NODISCARD enum status errors_read(struct bytes text, struct errors *out);
+
+/* The records that are also in the cluster's store, or were: overlap.h. */
+struct overlap {
+    struct overlapping *list;
+    size_t count, capacity;
+    uint32_t store; /* that is being read */
+    bool has_failed;
+};
 
 struct redrive {
     struct list node; /* worker.redrives */
@@ -49,6 +59,7 @@ struct redrive {
     struct error_object *objects;
     size_t count, capacity;
     struct leftovers leftovers;
+    struct overlap overlap;
     uint32_t first_version; /* of the error objects */
     struct error doubt;     /* why there may be further leftovers */
     struct error gap;       /* why an earlier version without a function may have left more */

@@ -10,3 +10,8 @@ bool redrives_look(struct worker *worker);
  * become a warning of its delivery. */
 uint64_t redrive_report(struct list *node, struct json *out);
 void redrives_end(struct worker *worker);
+
+/* Begins the retries of rejected records that nobody runs, and renews this worker's claims. Blocks. */
+void retries_poll(struct worker *worker, uint64_t now_ms);
+/* Other workers go on with them when the claims have run out. */
+void retries_end(struct worker *worker);

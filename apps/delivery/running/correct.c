@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "apps/delivery/running/running.h"
+#include "apps/delivery/transfer/keep.h"
 #include "apps/delivery/transfer/results.h"
 #include "apps/delivery/transfer/transfer.h"
 #include "base/cleanup.h"
@@ -35,7 +36,6 @@ static void set_moved(struct course *c, struct bundle bundle)
 
 static void course_release(struct course *c)
 {
-    atomic_fetch_sub(&c->lane->delivery->skipped, c->transfer.counts.given_up);
     transfer_release(&c->transfer);
     set_moved(c, (struct bundle){0});
     free(c->gathered);
@@ -240,18 +240,6 @@ static bool has_function(const struct course *c)
     return has;
 }
 
-/* Then a table gets nothing of the window, so the next lease may call a repaired function. */
-static bool table_waits_for_backup(struct transfer *t)
-{
-    bool has_errors = false;
-    for (size_t i = 0; i < t->bundle->count; i++) {
-        has_errors = has_errors || group_is_in(&t->bundle->groups[i], WINDOW_ERRORS);
-    }
-    const struct spec *spec = &t->plan->spec;
-    return has_errors && spec->function[0] != '\0' && spec->table[0] != '\0' &&
-           spec->backup[0] == '\0' && !keeps_objects(&(struct sending){t, t->sink, t->plan});
-}
-
 /* W12. False: stopped. */
 static bool note_results(struct course *c)
 {
@@ -268,7 +256,6 @@ static bool note_results(struct course *c)
     if (note->function != WINDOW_NO_FUNCTION && !window_has_results(&note->results)) {
         bool is_exact = plan_is_exact(t->worker, t->plan);
         bool is_stored =
-            !table_waits_for_backup(t) &&
             results_store(c->lane, checksum_of_input(c), t->bundle, is_exact, &note->results);
         if (!is_stored) {
             note_unstored(note);
@@ -405,6 +392,7 @@ bool send_window(struct lane *lane, struct sink *sink, const struct window_span 
                        .gathered_count = lane->sent.count,
                        .transfer = {.worker = delivery->worker,
                                     .lane = lane,
+                                    .run = span->note.run,
                                     .stop = &lane->stop,
                                     .sink = sink,
                                     .evaluator = &lane->evaluator,
@@ -436,7 +424,7 @@ bool send_window(struct lane *lane, struct sink *sink, const struct window_span 
         c.is_ready = c.is_ready || make_ready(&c);
         if (c.is_ready && note_results(&c) && transfer_send(&c.transfer)) {
             retry_done(&retry, lane);
-            return transfer_store_counts(&c.transfer, span);
+            return transfer_close_rewound(&c.transfer) && transfer_store_counts(&c.transfer, span);
         }
         if (!atomic_load(&lane->stop)) {
             move_or_wait(&c, &retry);

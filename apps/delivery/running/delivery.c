@@ -282,7 +282,6 @@ bool delivery_report(struct delivery *delivery, uint64_t now_ms, struct json *ou
                          .objects = atomic_load(&delivery->objects),
                          .object_bytes = atomic_load(&delivery->object_bytes),
                          .rounded = atomic_load(&delivery->rounded),
-                         .skipped = atomic_load(&delivery->skipped),
                          .gaps = atomic_load(&delivery->gaps)};
     struct weir_error source = {.status = WEIR_OK};
     if (delivery->consumer != NULL) {
@@ -316,8 +315,6 @@ bool delivery_report(struct delivery *delivery, uint64_t now_ms, struct json *ou
     delivery->told_ms = now_ms;
     uint64_t gap_at_ms = atomic_load(&delivery->gap_at_ms);
     sum.gap_ms = sum.gaps > 0 ? clock_steady_ms() - gap_at_ms + 1 : 0;
-    uint64_t skipped_at_ms = atomic_load(&delivery->skipped_at_ms);
-    sum.skipped_ms = sum.skipped > 0 ? clock_steady_ms() - skipped_at_ms : 0;
     report_write_whole(&sum, out);
     (void)pthread_mutex_lock(&delivery->worker->lock);
     unmatched_append_to_report(&delivery->unmatched, out);

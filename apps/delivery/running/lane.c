@@ -7,6 +7,7 @@
 #include "apps/delivery/function/function.h"
 #include "apps/delivery/record/failure.h"
 #include "apps/delivery/record/record.h"
+#include "apps/delivery/record/source.h"
 #include "apps/delivery/record/tombstone.h"
 #include "apps/delivery/running/running.h"
 #include "apps/delivery/transfer/results.h"
@@ -25,7 +26,6 @@ enum {
     SCHEMA_LOOK_MS = 20,
     PREFIX_STEP_MS = 60000, /* finer times in a prefix would keep a backlog from shrinking */
     MEMORY_SHARES = 4,      /* one window has at most so much of it */
-    GENERATION_SHIFT = 48,
 };
 
 /* ---- checkpoints ---- */
@@ -371,12 +371,13 @@ static void add_record(struct lane *lane, const struct weir_read_record *record,
         lane->open.filtered++;
         return;
     }
-    const struct item item = {.index = (uint64_t)record->position.generation << GENERATION_SHIFT |
-                                       record->position.offset,
+    const struct item item = {.index =
+                                  item_index(record->position.generation, record->position.offset),
                               .arrival_ms = record->position.arrival_ms,
                               .sub_sequence = record->sub_sequence};
     const struct plan *plan = lane->open_plan;
     enum status status = record_add(&plan->spec, &plan->columns, &source, &item, &lane->open);
+    status = status == STATUS_OK ? source_note(record, source.details, &lane->open) : status;
     /* Another worker, or the next life of this one, begins at the checkpoint again. */
     CHECK(status == STATUS_OK);
     if (lane->open.bytes > before) {
@@ -521,6 +522,7 @@ void lane_free(struct lane *lane)
     atomic_fetch_sub(&delivery->worker->lanes, 1);
     bundle_release(&lane->open);
     evaluator_free(lane->evaluator);
+    free(lane->rewound.list);
     plan_drop(lane->open_plan);
     plan_drop(lane->newest);
     (void)pthread_mutex_destroy(&lane->lock);

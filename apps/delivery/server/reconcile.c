@@ -149,6 +149,7 @@ void deliveries_init(struct worker *worker, struct worker_process *process, uint
     list_init(&worker->all);
     list_init(&worker->places);
     list_init(&worker->redrives);
+    list_init(&worker->retries);
 }
 
 void deliveries_reconcile(void *context)
@@ -161,6 +162,7 @@ void deliveries_reconcile(void *context)
     deliveries_report(worker, now_ms);
     if (worker_poll(&worker->watch)) {
         members_assign(worker, now_ms);
+        retries_poll(worker, now_ms);
     }
 }
 
@@ -168,6 +170,7 @@ void deliveries_stop(struct worker *worker)
 {
     worker->is_stopping = true;
     redrives_end(worker);
+    retries_end(worker);
     LIST_FOR_EACH_SAFE (node, &worker->all) {
         delivery_end(CONTAINER_OF(node, struct delivery, node));
     }

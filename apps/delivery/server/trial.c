@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "apps/delivery/record/reason.h"
 #include "apps/delivery/registry/registry.h"
 #include "apps/delivery/server/server.h"
 #include "apps/delivery/transfer/destination.h"
@@ -213,6 +214,7 @@ static enum status try_delivery(struct worker *worker, const char *name, enum tr
     enum status status = plan == NULL     ? STATUS_INVALID
                          : t.sink == NULL ? error_set(error, STATUS_NO_MEMORY, "out of memory")
                                           : try_plan(&t, error);
+    reason_reveal(error->text); /* it sends no record */
     sink_free(t.sink);
     plan_drop(plan);
     return status;

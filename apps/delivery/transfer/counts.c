@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "apps/delivery/transfer/destination.h"
+#include "apps/delivery/transfer/keep.h"
 #include "base/cleanup.h"
-#include "base/clock.h"
 #include "base/crc32c.h"
 #include "base/minmax.h"
 
@@ -12,17 +12,32 @@
 
 enum { COUNT_WAIT_MS = 100 }; /* how soon it notices that the shard is lost */
 
-void transfer_count_undelivered(struct transfer *t, enum flow_outcome outcome, uint64_t count,
-                                const char *reason)
+void transfer_count_rejected(struct transfer *t, const struct group *group, uint64_t count,
+                             const char *reason)
 {
-    CHECK(outcome == OUTCOME_REJECTED || outcome == OUTCOME_GIVEN_UP);
     (void)pthread_mutex_lock(&t->lock);
-    *(outcome == OUTCOME_REJECTED ? &t->counts.rejected : &t->counts.given_up) += count;
+    t->counts.rejected += count;
     flow_reason_copy(t->counts.reason, reason);
     (void)pthread_mutex_unlock(&t->lock);
-    if (outcome == OUTCOME_GIVEN_UP) {
-        atomic_store(&t->lane->delivery->skipped_at_ms, clock_steady_ms());
-        atomic_fetch_add(&t->lane->delivery->skipped, count);
+    transfer_note_rejected(t, group, reason);
+}
+
+void transfer_count_objects(struct transfer *t, uint64_t count, uint64_t bytes)
+{
+    atomic_fetch_add(&t->worker->objects, count);
+    atomic_fetch_add(&t->worker->object_bytes, bytes);
+    if (t->lane != NULL) {
+        atomic_fetch_add(&t->lane->delivery->objects, count);
+        atomic_fetch_add(&t->lane->delivery->object_bytes, bytes);
+    }
+}
+
+void transfer_count_unmatched(struct transfer *t, const struct unmatched *unmatched)
+{
+    if (t->lane != NULL && unmatched->count > 0) {
+        (void)pthread_mutex_lock(&t->worker->lock);
+        unmatched_merge(&t->lane->delivery->unmatched, unmatched);
+        (void)pthread_mutex_unlock(&t->worker->lock);
     }
 }
 
@@ -71,10 +86,10 @@ void transfer_count_group(struct transfer *t, const struct group *group, struct 
                             ? group->records
                             : group_records_with_errors(group, errors);
     if (rejected > 0) {
-        bool is_read = failure_read(errors, &arena, &first);
-        transfer_count_undelivered(t, OUTCOME_REJECTED, rejected, is_read ? first.text : "");
-        transfer_note_rejected(t, group, is_read ? &first : NULL);
-        first.code = is_read ? first.code : "";
+        char reason[FLOW_REASON_BYTES];
+        transfer_explain_first(t, errors, reason);
+        transfer_count_rejected(t, group, rejected, reason);
+        first.code = failure_read(errors, &arena, &first) ? first.code : "";
     }
     (void)pthread_mutex_lock(&t->lock);
     t->counts.records += group->records;
@@ -115,9 +130,8 @@ bool transfer_store_counts(struct transfer *t, const struct window_span *span)
         increment.filtered = min_u64(others, lane->sent.filtered + t->bundle->filtered);
         records += others - increment.filtered;
     }
-    increment.given_up = min_u64(t->counts.given_up, records);
-    increment.rejected = min_u64(t->counts.rejected, records - increment.given_up);
-    increment.delivered = records - increment.given_up - increment.rejected;
+    increment.rejected = min_u64(t->counts.rejected, records);
+    increment.delivered = records - increment.rejected;
     /* Their share of the window's bytes. */
     uint64_t undelivered = span->records - min_u64(span->records, increment.delivered);
     double share = undelivered == 0 ? 1 : (double)increment.delivered / (double)span->records;
@@ -135,10 +149,6 @@ bool transfer_store_counts(struct transfer *t, const struct window_span *span)
         if (atomic_load(t->stop)) {
             return false;
         }
-    }
-    if (increment.given_up > 0 && worker_counts_are_refused(t->worker->process)) {
-        atomic_store(&lane->delivery->gap_at_ms, clock_steady_ms()); /* which 1.0 shows as a loss */
-        atomic_fetch_add(&lane->delivery->gaps, 1);
     }
     return true;
 }

@@ -20,7 +20,6 @@ struct destination_trial {
 struct destination {
     const char *failure_type; /* of the records that it refuses: FAILED_..., in record/failure.h */
     Weir__FlowIncrement__Destination metric; /* for the names of Firehose's metrics */
-    const char *rejection_hint;              /* what to do about a rejected record; or NULL */
     bool counts_files;  /* it counts its own objects, if any; else each request counts as one */
     bool knows_commits; /* after a failed commit, progress.may_be_committed says what is in doubt */
     bool bisects;       /* a batch that fails is halved, and only single records are given up */
@@ -38,7 +37,7 @@ struct destination {
     /* The others may be NULL. */
 
     /* With it, a group is stored whole or not at all, with a mark. It is called when the receipt is
-     * open, and the refused records are in the backup. */
+     * open, and the refused records are kept. */
     enum status (*commit)(const struct sending *s, const struct place *place,
                           struct progress *progress, struct error *error);
     /* In the place of progress_refuse(), for `count` records from parcel->first on. NO_MEMORY. */

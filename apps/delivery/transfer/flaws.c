@@ -4,13 +4,7 @@
 #include <string.h>
 
 #include "apps/delivery/transfer/transfer.h"
-#include "base/cleanup.h"
-#include "base/text.h"
-#include "lib/record/debezium.h"
 #include "lib/record/names.h"
-#include "lib/record/scan.h"
-
-enum { KEY_VALUE_BYTES = 48, KEY_TEXT_BYTES = 110 };
 
 /* With the transfer's lock. */
 static void note_arrival(struct transfer *t, const struct group *group)
@@ -59,45 +53,13 @@ void transfer_note_columns(struct transfer *t, const struct group *group,
     }
 }
 
-/* "id = 7, region = "eu"", as far as the record has them. */
-static void write_key(const struct spec *spec, struct bytes record, char out[KEY_TEXT_BYTES])
+void transfer_note_rejected(struct transfer *t, const struct group *group, const char *reason)
 {
-    struct bytes keys[SPEC_UNIQUE_KEYS_MAX], row = debezium_row(record), value;
-    row = row.size > 0 ? row : debezium_flattened(record);
-    struct json_reader json = scan_of(row.size > 0 ? row : scan_trimmed(record), NULL);
-    struct scan_string name;
-    size_t count = spec_unique_keys(spec, keys);
-    out[0] = '\0';
-    for (bool more = json_take(&json, '{');
-         more && scan_name(&json, &name) && scan_value(&json, &value);
-         more = json_take(&json, ',')) {
-        for (size_t i = 0; i < count; i++) {
-            size_t size = strlen(out);
-            struct bytes shown = utf8_cut(value, KEY_VALUE_BYTES);
-            if (names_match(name.raw, keys[i])) {
-                (void)snprintf(out + size, KEY_TEXT_BYTES - size, "%s%.*s = %.*s",
-                               size > 0 ? ", " : "", (int)keys[i].size, (const char *)keys[i].data,
-                               (int)shown.size, (const char *)shown.data);
-            }
-        }
-    }
-    out[utf8_valid(bytes_of_string(out))] = '\0';
-}
-
-void transfer_note_rejected(struct transfer *t, const struct group *group,
-                            const struct failure *first)
-{
-    char key[KEY_TEXT_BYTES] = "", text[2 * FLOW_REASON_BYTES];
     if (t->plan->spec.unique_keys[0] == '\0') {
         return;
     }
-    if (first != NULL && first->record.size > 0) {
-        write_key(&t->plan->spec, first->record, key);
-    }
-    (void)snprintf(text, sizeof(text), "%s: %s", key[0] != '\0' ? key : "its key is unknown",
-                   first != NULL ? first->text : "the backup has the record");
     (void)pthread_mutex_lock(&t->lock);
-    flow_reason_copy(t->flaws.change, text);
+    flow_reason_copy(t->flaws.change, reason);
     note_arrival(t, group);
     (void)pthread_mutex_unlock(&t->lock);
 }

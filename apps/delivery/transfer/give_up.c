@@ -1,5 +1,6 @@
 /* When an event source mapping gives records of a stream up, and where it says so. The count of
  * failures is not stored: another worker begins it again. */
+#include <stdio.h>
 #include <string.h>
 
 #include <weir/topic.h>
@@ -9,7 +10,6 @@
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/date.h"
-#include "base/trace.h"
 
 enum { SEND_MS = 10000 };
 
@@ -51,11 +51,11 @@ enum status progress_refuse_invoked(const struct sending *s, struct progress *p,
         struct event_record record;
         parcel_event_record(&parcel, &reader, &record);
         const struct failure failure = {.type = FAILED_FUNCTION,
-                                        .code = "Function.Failed",
+                                        .code = FUNCTION_ERROR,
                                         .text = why,
                                         .record = record.data,
                                         .attempts = parcel.attempts,
-                                        .arrival_ms = record.arrival_ms,
+                                        .item = p->group->items[p->first + i],
                                         .ended_ms = record.arrival_ms,
                                         .document = record.id,
                                         .partition_key = record.partition_key,
@@ -141,7 +141,7 @@ static enum status publish_notice(const struct sending *s, struct bytes notice, 
                            s->plan->spec.failure_topic, why.text);
 }
 
-/* To the mapping's queue or topic. Without one, to the log. */
+/* To the mapping's queue or topic, if it has one. */
 static enum status notify(const struct sending *s, const struct parcel *parcel,
                           struct lost_batch batch, struct error *error)
 {
@@ -156,8 +156,6 @@ static enum status notify(const struct sending *s, const struct parcel *parcel,
         return publish_notice(s, buf_bytes(&json.out), error);
     }
     if (queue[0] == '\0') {
-        trace(TRACE_WARNING, "delivery", "%s has given up records: %.*s", delivery->name,
-              (int)json.out.size, (const char *)json.out.data);
         return STATUS_OK;
     }
     const struct weir_queue_entry entry = {.body = json.out.data, .body_size = json.out.size};
@@ -210,20 +208,18 @@ enum status mapping_give_up(const struct sending *s, struct progress *p, struct 
     if (batch.count == 0) {
         return STATUS_NOT_FOUND;
     }
-    if (parcel.spec->backup[0] == '\0') {
-        enum status status = notify(s, &parcel, batch, error);
-        if (status != STATUS_OK) {
-            return status;
-        }
-        receipt_settle(&p->receipt, p->first, batch.count, RECORD_DELIVERED);
-        bool is_lost =
-            parcel.spec->failure_queue[0] == '\0' && parcel.spec->failure_topic[0] == '\0';
-        transfer_count_undelivered(s->transfer, is_lost ? OUTCOME_GIVEN_UP : OUTCOME_REJECTED,
-                                   batch.count, batch.condition);
-    } else if (progress_refuse_invoked(s, p, batch.count, batch.condition) != STATUS_OK) {
+    enum status status = notify(s, &parcel, batch, error);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    char why[2 * ERROR_TEXT_BYTES];
+    (void)snprintf(why, sizeof(why), "%s%s%s", batch.condition,
+                   p->last_failure.text[0] != '\0' ? ": " : "", p->last_failure.text);
+    if (progress_refuse_invoked(s, p, batch.count, why) != STATUS_OK) {
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
     p->most = p->failures = p->uncertain_since_ms = p->declines = 0;
+    p->last_failure = (struct error){0};
     transfer_retry_done(s, &p->retry);
     return STATUS_OK;
 }

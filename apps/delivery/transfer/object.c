@@ -5,6 +5,7 @@
 #include "apps/delivery/format/format.h"
 #include "apps/delivery/record/convert.h"
 #include "apps/delivery/record/failure.h"
+#include "apps/delivery/record/reason.h"
 #include "apps/delivery/transfer/object.h"
 #include "base/cleanup.h"
 #include "base/hex.h"
@@ -72,7 +73,7 @@ void error_lines_digest(struct bytes id, struct bytes lines, uint8_t out[SHA256_
             failure = (struct failure){.record = line};
         }
         uint8_t head[16]; /* without the error's text and attempts, which vary */
-        put_u64(head, failure.arrival_ms);
+        put_u64(head, failure.item.arrival_ms);
         put_u64(head + 8, failure.record.size);
         sha256_add(&hash, bytes_of(head, sizeof(head)));
         sha256_add(&hash, failure.record);
@@ -127,7 +128,7 @@ enum status object_refuse(const struct group *group, const char *code, const cha
                                         .text = text,
                                         .record = record,
                                         .attempts = 1,
-                                        .arrival_ms = item->arrival_ms,
+                                        .item = *item,
                                         .ended_ms = item->arrival_ms};
         status = failure_write(&failure, failed);
     }
@@ -167,6 +168,22 @@ enum status object_make(const char *delivery, const struct plan *plan,
         out->encoding = format_encoding(dress.format);
     }
     return status;
+}
+
+void object_hide_name(const struct target *target, struct error *error)
+{
+    const struct error cause = *error;
+    const char *path = target_traits(target)->is_local ? strstr(cause.text, target->path) : NULL;
+    const char *response = strstr(cause.text, RESPONSE_WORDS);
+    if (path != NULL) {
+        (void)error_set(error, cause.status, "%.*s%s/...: %s", (int)(path - cause.text), cause.text,
+                        target->path, status_text(cause.status));
+    } else if (response != NULL) {
+        const char *code = response + strlen(RESPONSE_WORDS);
+        code += strspn(code, "0123456789");
+        code += *code == ' ';
+        error->text[code + strcspn(code, " ") - cause.text] = '\0';
+    }
 }
 
 static const char *error_type_in(const char *key)

@@ -36,3 +36,9 @@ bool has_function_partitions(const struct spec *spec);
 void error_lines_digest(struct bytes id, struct bytes lines, uint8_t out[SHA256_BYTES]);
 /* With a function, a repetition may have other errors. Names this group of error lines by its records. */
 void object_digest_errors(const struct spec *spec, struct group *group);
+
+/* Takes the name out of a store's error, for an object whose name has values of partition keys:
+ *
+ *     cannot create /lake/name=ada/...: Permission denied
+ *     https://s3.example returned 403 AccessDenied for PUT (s3:PutObject) of lake/name=ada/... */
+void object_hide_name(const struct target *target, struct error *error);

@@ -31,7 +31,8 @@ static bool begins_with(const char *text, const char *beginning)
 static enum stage stage_of(const struct spec *old, const char *code)
 {
     if (begins_with(code, "Decompression.") || begins_with(code, "CloudWatchLogProcessing.") ||
-        strcmp(code, DECODING_ERROR) == 0 || strcmp(code, DETAILS_ERROR) == 0) {
+        strcmp(code, DECODING_ERROR) == 0 || strcmp(code, DETAILS_ERROR) == 0 ||
+        strcmp(code, WHOLE_RECORD) == 0) {
         return STAGE_RAW;
     }
     bool is_read = strcmp(code, INPUT_FORMAT_ERROR) != 0;
@@ -143,6 +144,9 @@ static enum status enter_error(const struct entering *e, struct bytes line, cons
     }
     if (!failure_read(line, &arena, &failure)) {
         return STATUS_NO_MEMORY; /* it is a line of our own, or has been read before */
+    }
+    if (e->from->partition_keys != NULL) {
+        failure.partition_key = e->from->partition_keys[item->index];
     }
     struct item restored = *item;
     enum status status = origin_restore(failure.origin, e->transfer->bundle, &restored);

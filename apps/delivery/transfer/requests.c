@@ -4,16 +4,25 @@
 #include <string.h>
 
 #include "apps/delivery/function/function.h"
+#include "apps/delivery/record/reason.h"
 #include "apps/delivery/transfer/destination.h"
+#include "apps/delivery/transfer/keep.h"
 #include "apps/delivery/transfer/results.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
+#include "base/crc32c.h"
 
 static const struct destination before_first_attempt = {.failure_type = FAILED_ENDPOINT};
 
 static bool has_transactions(const struct destination *destination)
 {
     return destination->commit != NULL;
+}
+
+/* A retry writes no error objects: they have its records already. */
+static bool has_backup(const struct sending *s)
+{
+    return s->plan->spec.backup[0] != '\0' && s->transfer->second_try == NULL;
 }
 
 /* What another destination has staged is of no use to this one. */
@@ -52,7 +61,7 @@ static void take_back(struct progress *p, bool all)
     }
     p->receipt.failed.size = p->receipt.refused = p->first = p->failures = 0;
     p->receipt.rejected_earlier = 0;
-    p->receipt.is_open = false;
+    p->receipt.is_open = p->is_backed_up = false;
 }
 
 void transfer_carry(struct transfer *t)
@@ -104,7 +113,10 @@ struct parcel progress_parcel(const struct sending *s, const struct progress *p)
     parcel.spec = &s->plan->spec;
     parcel.columns = &s->plan->columns;
     parcel.group = p->group;
-    parcel.number = p->number;
+    /* Records that fail again leave a retry, and groups may go with them. The mark has to stay. */
+    parcel.number = s->transfer->second_try == NULL
+                        ? p->number
+                        : crc32c(0, p->group->id.data, p->group->id.size);
     parcel.first = p->first;
     parcel.states = p->receipt.states;
     parcel.most = p->most;
@@ -121,7 +133,8 @@ enum status progress_refuse(struct progress *p, size_t first, size_t count, cons
                                   .code = "Delivery.Refused",
                                   .text = why,
                                   .attempts = p->retry.attempts + 1};
-        failure.arrival_ms = failure.ended_ms = group_next(&in, &failure.record)->arrival_ms;
+        failure.item = *group_next(&in, &failure.record);
+        failure.ended_ms = failure.item.arrival_ms;
         if (p->receipt.states[at] == RECORD_PENDING) {
             status = failure_write(&failure, &p->receipt.failed);
             p->receipt.refused += status == STATUS_OK;
@@ -210,10 +223,9 @@ static enum status send_pending(const struct sending *s, const struct place *pla
     if (!is_database || p->receipt.is_absent) {
         atomic_store(&t->is_uncertain, false);
     }
-    bool has_backup = s->plan->spec.backup[0] != '\0';
     if (is_database && status != STATUS_OK) {
         take_back(p, true);
-    } else if (!is_database && status == STATUS_OK && (p->receipt.refused == 0 || has_backup)) {
+    } else if (!is_database && status == STATUS_OK && !p->waits_to_keep) {
         note_success(s, p);
     } else if (!is_database && p->receipt.settled > 0) {
         p->retry.since_ms = clock_steady_ms(); /* --retry counts from the last progress */
@@ -259,6 +271,7 @@ static enum status advance(const struct sending *s, const struct place *place, s
     }
     attempt_begin(&attempt, s->sink, target, &s->plan->spec);
     status = send_pending(s, place, p, error);
+    p->last_failure = status == STATUS_OK ? (struct error){0} : *error;
     bool counts = attempt_end(&attempt, p->receipt.invocation);
     /* The other half of a bisected batch is still suspect. */
     bool is_cleared = p->receipt.settled > 0 && !s->plan->spec.bisects;
@@ -271,20 +284,27 @@ static enum status advance(const struct sending *s, const struct place *place, s
     return status != STATUS_OK && counts && mapping_note_failure(s, p, status) ? STATUS_OK : status;
 }
 
-/* Without a backup refused records are tried again: the table or the mapping may be changed. */
-static enum status wait_for_backup(const struct sending *s, struct progress *p, struct error *error)
+/* No transaction stays open while that fails. Before an upgrade is finished, the records are sent again,
+ * since a corrected table or index is then the only other way on. */
+static enum status keep_refused(const struct sending *s, struct progress *p, struct error *error)
 {
-    AUTO(arena_release) struct arena arena = {0};
-    struct failure first;
-    bool is_read = failure_read(buf_bytes(&p->receipt.failed), &arena, &first);
+    const struct spec *spec = &s->plan->spec;
+    const struct rejections rejections = {.lines = buf_bytes(&p->receipt.failed),
+                                          .items = p->is_backed_up ? p->group->items : NULL,
+                                          .has_other_place = has_backup(s) ||
+                                                             spec->failure_queue[0] != '\0' ||
+                                                             spec->failure_topic[0] != '\0'};
+    enum status status = transfer_keep(s, rejections, error);
+    if (status == STATUS_OK) {
+        return STATUS_OK;
+    }
     if (p->receipt.is_open) {
         sink_rollback(s->sink);
     }
-    take_back(p, has_transactions(p->destination));
-    return error_set(error, STATUS_INVALID,
-                     "a record was rejected, and no --backup is configured: %s%s",
-                     is_read ? first.text : "",
-                     p->destination->rejection_hint != NULL ? p->destination->rejection_hint : "");
+    if (p->receipt.is_open || (status == STATUS_UNSUPPORTED && !spec->invokes)) {
+        take_back(p, has_transactions(p->destination));
+    }
+    return status;
 }
 
 /* An update has interrupted the upload of a group's errors, and the group moves to it. */
@@ -299,15 +319,13 @@ static void warn_before_move(struct transfer *t)
 }
 
 /* What was refused is kept before a database makes the rest visible: a repetition of the window finds
- * the mark, and refuses nothing. CANCELLED: stopped. */
+ * the mark, and refuses nothing. The backup comes first, since a correction may deliver the records
+ * while that fails. CANCELLED: stopped. */
 static enum status finish(const struct sending *s, const struct place *place, struct progress *p,
                           struct error *error)
 {
     bool is_open = p->receipt.is_open;
-    if (p->receipt.failed.size > 0 && s->plan->spec.backup[0] == '\0') {
-        return wait_for_backup(s, p, error);
-    }
-    if (p->receipt.failed.size > 0 &&
+    if (p->receipt.failed.size > 0 && has_backup(s) &&
         !send_errors(s, p->group, p->destination->failure_type, &p->receipt.failed)) {
         if (is_open) {
             sink_rollback(s->sink);
@@ -318,14 +336,24 @@ static enum status finish(const struct sending *s, const struct place *place, st
         }
         return STATUS_CANCELLED;
     }
+    enum status status = p->receipt.failed.size > 0 ? keep_refused(s, p, error) : STATUS_OK;
+    if (status == STATUS_OK && p->waits_to_keep) {
+        transfer_retry_done(s, &p->retry);
+    }
+    p->waits_to_keep = status != STATUS_OK;
+    if (status != STATUS_OK) {
+        return status;
+    }
     if (!is_open) {
+        if (has_transactions(p->destination)) {
+            transfer_retry_done(s, &p->retry); /* no commit follows, which would do that */
+        }
         return STATUS_OK;
     }
-    enum status status = send_function_errors(s, error);
-    if (status != STATUS_OK) {
+    if (!send_function_errors(s)) {
         sink_rollback(s->sink);
         take_back(p, true);
-        return status;
+        return STATUS_CANCELLED;
     }
     status = p->destination->commit(s, place, p, error);
     p->is_rolled_back &= p->receipt.is_absent;
@@ -356,7 +384,7 @@ static bool bisect(const struct sending *s, const char *why, struct progress *p)
         return false;
     }
     if (s->transfer->lane != NULL) {
-        lane_tell(s->transfer->lane, ""); /* the backup has the reason */
+        lane_tell(s->transfer->lane, ""); /* the kept record has the reason */
     }
     return true;
 }
@@ -378,7 +406,7 @@ static bool table_may_have(const struct sending *s, const struct progress *p)
             (s->transfer->lane == NULL && !p->receipt.is_absent));
 }
 
-/* After a failure: fewer records at a time, or the backup for what the target will not take. False:
+/* After a failure: fewer records at a time, or a rejection of what the target will not take. False:
  * it is to be tried again as it is. */
 static bool give_way(const struct sending *s, enum status status, const char *why,
                      struct progress *p)
@@ -402,8 +430,11 @@ static bool give_way(const struct sending *s, enum status status, const char *wh
         /* A redrive does not wait, and must not stop at a record that still fails. */
         bool is_due = is_too_large || is_too_late || p->is_bisecting ||
                       (s->transfer->lane == NULL && p->retry.attempts > 1);
-        return is_due && spec->backup[0] != '\0' && !atomic_load(s->transfer->stop) &&
-               has_pending(p) && bisect(s, why, p);
+        bool has_run = p->receipt.invocation == INVOCATION_FAILED ||
+                       p->receipt.invocation == INVOCATION_SUCCEEDED;
+        bool may_reject = is_too_large || has_run || has_backup(s);
+        return is_due && may_reject && !atomic_load(s->transfer->stop) && has_pending(p) &&
+               bisect(s, why, p);
     }
     struct error doubt;
     if (may_repeat) { /* an outage hides the warning, so the errors say it too */
@@ -412,8 +443,8 @@ static bool give_way(const struct sending *s, enum status status, const char *wh
                         why);
         why = doubt.text;
     }
-    if ((!is_too_large && !is_too_late) || spec->backup[0] == '\0' ||
-        atomic_load(s->transfer->stop) || !has_pending(p) ||
+    if ((!is_too_large && !(is_too_late && has_backup(s))) || atomic_load(s->transfer->stop) ||
+        !has_pending(p) ||
         refuse_next(s, p, is_too_large ? 1 : p->group->records - p->first, why) != STATUS_OK) {
         return false;
     }
@@ -434,7 +465,7 @@ static void follow_backup(const struct sending *s, const struct place *place, st
     const struct spec *spec = &s->plan->spec;
     const struct destination *destination = destination_of(s->transfer->worker, place);
     if (!has_transactions(destination) || has_transactions(p->destination) || spec->retry_ms == 0 ||
-        spec->backup[0] == '\0' || !(s->transfer->is_repeated || s->transfer->lane == NULL)) {
+        !has_backup(s) || !(s->transfer->is_repeated || s->transfer->lane == NULL)) {
         return;
     }
     set_destination(p, destination);
@@ -442,6 +473,7 @@ static void follow_backup(const struct sending *s, const struct place *place, st
     if (status == STATUS_OK) {
         status = backup_find_errors(s, p->group, p->destination->failure_type, &p->receipt.failed);
     }
+    p->is_backed_up = status == STATUS_OK;
     if (status != STATUS_OK) {
         p->may_be_backed_up =
             status != STATUS_NOT_FOUND && p->group->first_ms + spec->retry_ms <= clock_unix_ms();
@@ -449,8 +481,14 @@ static void follow_backup(const struct sending *s, const struct place *place, st
     }
 }
 
-static void explain_wait(const struct sending *s, const struct progress *p, struct error *error)
+static void explain_wait(const struct sending *s, struct progress *p, struct error *error)
 {
+    size_t public_size = reason_public_size(error->text);
+    if (error->text[public_size] != '\0' && has_pending(p)) { /* in the place of what is hidden */
+        const struct error cause = *error;
+        transfer_explain(s->transfer, &p->group->items[p->first], bytes_of(cause.text, public_size),
+                         error->text);
+    }
     if (s->transfer->lane != NULL && s->plan->spec.retry_ms != 0 &&
         !p->destination->knows_commits && table_may_have(s, p)) {
         const struct error cause = *error;
@@ -465,10 +503,8 @@ static void count_sent(const struct sending *s, const struct progress *p)
 {
     struct transfer *t = s->transfer;
     if (p->receipt.rejected_earlier > function_errors(s)) {
-        transfer_count_undelivered(t, OUTCOME_REJECTED,
-                                   p->receipt.rejected_earlier - function_errors(s),
-                                   "the table has rejected rows; the backup has the reasons");
-        transfer_note_rejected(t, p->group, NULL);
+        transfer_count_rejected(t, p->group, p->receipt.rejected_earlier - function_errors(s),
+                                "the table has rejected rows; weirctl rejected list shows them");
         transfer_count_group(t, p->group, (struct bytes){0});
     } else {
         transfer_count_group(t, p->group, buf_bytes(&p->receipt.failed));
@@ -493,6 +529,7 @@ enum sent send_records(const struct sending *s, size_t number)
         while (status == STATUS_OK && has_pending(p)) {
             status = advance(s, place, p, &error);
         }
+        p->waits_to_keep &= status == STATUS_OK;
         status = status == STATUS_OK ? finish(s, place, p, &error) : status;
         place_drop(place);
         if (status == STATUS_OK) {
@@ -510,7 +547,7 @@ enum sent send_records(const struct sending *s, size_t number)
             break;
         }
         atomic_store(&t->is_refused, !status_is_retryable(status));
-        if (give_way(s, status, error.text, p)) {
+        if (!p->waits_to_keep && give_way(s, status, error.text, p)) {
             continue;
         }
         explain_wait(s, p, &error);

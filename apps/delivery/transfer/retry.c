@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "apps/delivery/record/reason.h"
 #include "apps/delivery/transfer/transfer.h"
 #include "base/clock.h"
 #include "base/minmax.h"
@@ -19,8 +20,10 @@ enum {
     REDRIVE_ATTEMPTS = 4,
 };
 
-void lane_tell(struct lane *lane, const char *trouble)
+void lane_tell(struct lane *lane, const char *why)
 {
+    char trouble[TROUBLE_BYTES];
+    (void)snprintf(trouble, sizeof(trouble), "%.*s", (int)reason_public_size(why), why);
     (void)pthread_mutex_lock(&lane->lock);
     if (trouble[0] != '\0' && strncmp(lane->trouble, trouble, sizeof(lane->trouble) - 1) != 0) {
         trace(TRACE_WARNING, "delivery", "%s, %s: %s", lane->delivery->name,
@@ -121,7 +124,7 @@ bool transfer_retry(const struct sending *s, struct retry *retry, const char *wh
         clock_sleep_ms(retry->attempts * FIRST_MS);
     }
     (void)pthread_mutex_lock(&t->lock);
-    (void)snprintf(t->trouble, sizeof(t->trouble), "%s", why);
+    (void)snprintf(t->trouble, sizeof(t->trouble), "%.*s", (int)reason_public_size(why), why);
     (void)pthread_mutex_unlock(&t->lock);
     return goes_on;
 }
@@ -134,6 +137,14 @@ void transfer_retry_done(const struct sending *s, struct retry *retry)
     *retry = (struct retry){0};
 }
 
+bool plan_is_exact(struct worker *worker, const struct plan *plan)
+{
+    struct place *place = place_find(worker, plan->spec.own_target, plan->spec.target);
+    bool has_objects = place == NULL || target_has_objects(place->target.type);
+    place_drop(place);
+    return has_objects || plan->spec.table[0] != '\0';
+}
+
 struct place *place_of(const struct sending *s, enum place_role role, struct error *error)
 {
     const struct spec *spec = &s->plan->spec;
@@ -141,7 +152,7 @@ struct place *place_of(const struct sending *s, enum place_role role, struct err
                        : role == PLACE_BACKUP ? spec->backup
                                               : spec->function;
     if (name[0] == '\0') {
-        (void)error_set(error, STATUS_NOT_FOUND, NO_BACKUP_TEXT);
+        (void)error_set(error, STATUS_NOT_FOUND, "it has no backup");
         return NULL;
     }
     return place_find_bound(s->transfer->worker, role == PLACE_MAIN && spec->own_target, name,

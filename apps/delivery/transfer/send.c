@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "apps/delivery/transfer/keep.h"
 #include "apps/delivery/transfer/transfer.h"
 #include "base/cleanup.h"
 #include "base/minmax.h"
@@ -17,14 +18,6 @@ bool keeps_objects(const struct sending *s)
     bool objects = place == NULL || target_has_objects(place->target.type);
     place_drop(place);
     return objects;
-}
-
-bool plan_is_exact(struct worker *worker, const struct plan *plan)
-{
-    struct place *place = place_find(worker, plan->spec.own_target, plan->spec.target);
-    bool has_objects = place == NULL || target_has_objects(place->target.type);
-    place_drop(place);
-    return has_objects || plan->spec.table[0] != '\0';
 }
 
 bool group_is_in(const struct group *group, enum window_part part)
@@ -42,6 +35,12 @@ static enum place_role role_of(const struct sending *s, enum window_part part)
 {
     return part == WINDOW_DATA || (part == WINDOW_ERRORS && keeps_objects(s)) ? PLACE_MAIN
                                                                               : PLACE_BACKUP;
+}
+
+/* Whether its rejected records also go into error objects: beside the data, or in the backup. */
+static bool has_error_objects(const struct sending *s)
+{
+    return s->transfer->second_try == NULL && (s->plan->spec.backup[0] != '\0' || keeps_objects(s));
 }
 
 /* ---- objects ---- */
@@ -65,25 +64,6 @@ static void note_failure(struct transfer *t, enum objects_failure failure)
     atomic_store(&t->failure, (int)failure);
     if (failure == OBJECTS_UNKNOWN || failure == OBJECTS_REJECTED_LAST) {
         atomic_store(&t->is_uncertain, true);
-    }
-}
-
-void transfer_count_objects(struct transfer *t, uint64_t count, uint64_t bytes)
-{
-    atomic_fetch_add(&t->worker->objects, count);
-    atomic_fetch_add(&t->worker->object_bytes, bytes);
-    if (t->lane != NULL) {
-        atomic_fetch_add(&t->lane->delivery->objects, count);
-        atomic_fetch_add(&t->lane->delivery->object_bytes, bytes);
-    }
-}
-
-void transfer_count_unmatched(struct transfer *t, const struct unmatched *unmatched)
-{
-    if (t->lane != NULL && unmatched->count > 0) {
-        (void)pthread_mutex_lock(&t->worker->lock);
-        unmatched_merge(&t->lane->delivery->unmatched, unmatched);
-        (void)pthread_mutex_unlock(&t->worker->lock);
     }
 }
 
@@ -120,22 +100,6 @@ static void note_put(struct transfer *t, enum status status, enum objects_failur
 }
 
 /* `is_own`: it has records of the part that is sent, and not just the errors of some. */
-/* Without a backup nobody can read these lines of errors, so the trouble has the first reason. */
-static void explain_missing_backup(const struct sending *s, enum place_role role,
-                                   struct bytes lines, struct error *error)
-{
-    if (role != PLACE_BACKUP || s->plan->spec.backup[0] != '\0') {
-        return;
-    }
-    AUTO(arena_release) struct arena arena = {0};
-    const uint8_t *end = lines.size > 0 ? memchr(lines.data, '\n', lines.size) : NULL;
-    struct failure failure;
-    if (end != NULL &&
-        failure_read(bytes_of(lines.data, (size_t)(end - lines.data)), &arena, &failure)) {
-        (void)error_set(error, error->status, NO_BACKUP_TEXT ": %s", failure.text);
-    }
-}
-
 static enum sent put_until_done(const struct sending *s, enum place_role role,
                                 const struct group *group, const struct made_object *made,
                                 bool is_own)
@@ -152,6 +116,10 @@ static enum sent put_until_done(const struct sending *s, enum place_role role,
         enum status search = fits && earlier.size == 0
                                  ? find_earlier_object(s, &place->target, group, &earlier, &why)
                                  : STATUS_OK;
+        bool has_values = fits && made->is_data && s->plan->spec.key_count > 0;
+        if (has_values && search != STATUS_OK) {
+            object_hide_name(&place->target, &why);
+        }
         if (status_is_retryable(search) || search == STATUS_CANCELLED) {
             place_drop(place);
             note_put(t, search, OBJECTS_NOT_SENT);
@@ -168,6 +136,9 @@ static enum sent put_until_done(const struct sending *s, enum place_role role,
         enum objects_failure failure =
             fits ? objects_last_failure(sink_objects(s->sink)) : OBJECTS_NOT_SENT;
         note_put(t, status, failure);
+        if (has_values && status != STATUS_OK) {
+            object_hide_name(&place->target, &error);
+        }
         bool is_bad_name = status == STATUS_VALIDATION && made->is_data &&
                            blames_key_values(s, &place->target, object);
         place_drop(place);
@@ -192,11 +163,12 @@ static enum sent put_until_done(const struct sending *s, enum place_role role,
         if (is_there && !fits) {
             (void)error_set(&error, status, "the backup is not a directory or an object store");
         }
-        explain_missing_backup(s, role, buf_bytes(&group->data), &error);
+        if (role == PLACE_BACKUP && s->plan->spec.backup[0] == '\0') {
+            return SENT_STOPPED; /* the target is no store any more, which the next attempt sees */
+        }
         if (is_own) {
-            bool is_named = role == PLACE_MAIN || s->plan->spec.backup[0] != '\0';
-            note_failure(t, fits || is_named ? failure : OBJECTS_IMPOSSIBLE);
-            atomic_store(&t->is_orphaned, !is_there && is_named);
+            note_failure(t, failure);
+            atomic_store(&t->is_orphaned, !is_there);
         }
     } while (transfer_retry(s, &retry, error.text));
     return SENT_STOPPED;
@@ -240,7 +212,13 @@ static bool put_errors(const struct sending *s, const struct group *like, const 
                        const struct buf *lines, bool is_own)
 {
     AUTO(made_object_release) struct made_object made = {0};
-    const struct group failed = error_group(s, like, type, lines);
+    AUTO(buf_release) struct buf published = {0};
+    if (s->transfer->second_try != NULL) {
+        return true; /* the error objects have its records already */
+    }
+    enum status status = transfer_publish(s->transfer, buf_bytes(lines), &published);
+    CHECK(status == STATUS_OK); /* as in transfer_send() */
+    const struct group failed = error_group(s, like, type, &published);
     enum sent sent = make_until_done(s, &failed, is_own, &made) ? SENT_ELSEWHERE : SENT_STOPPED;
     while (sent == SENT_ELSEWHERE) {
         sent = put_until_done(s, role_of(s, WINDOW_ERRORS), &failed, &made, is_own);
@@ -258,6 +236,33 @@ bool send_errors(const struct sending *s, const struct group *like, const char *
                  const struct buf *lines)
 {
     return put_errors(s, like, type, lines, false);
+}
+
+/* `is_own`: as in put_until_done(). False: stopped. */
+static bool keep_until_done(const struct sending *s, struct rejections rejections, bool is_own)
+{
+    struct retry retry = {0};
+    struct error error = {0};
+    while (transfer_keep(s, rejections, &error) != STATUS_OK) {
+        if (is_own && !rejections.has_other_place) {
+            note_failure(s->transfer, OBJECTS_IMPOSSIBLE);
+        }
+        if (!transfer_retry(s, &retry, error.text)) {
+            return false;
+        }
+    }
+    transfer_retry_done(s, &retry);
+    return true;
+}
+
+static bool send_error_group(const struct sending *s, const struct group *group, bool is_own)
+{
+    const struct rejections rejections = {.lines = buf_bytes(&group->data),
+                                          .items = group->items,
+                                          .has_other_place = has_error_objects(s)};
+    return (!rejections.has_other_place ||
+            put_errors(s, group, group->error_type, &group->data, is_own)) &&
+           keep_until_done(s, rejections, is_own);
 }
 
 /* The group's object may be written, and then the group cannot move. Its errors alone follow a
@@ -322,6 +327,12 @@ static enum sent send_object(const struct sending *s, const struct group *group,
     AUTO(made_object_release) struct made_object made = {0};
     enum sent sent = write_object(s, group, role, &made);
     if (sent == SENT && group_is_in(group, WINDOW_DATA)) {
+        (void)pthread_mutex_lock(&s->transfer->lock);
+        enum status status = made.failed.size == 0 ? STATUS_OK
+                                                   : buf_append(&s->transfer->unkept,
+                                                                made.failed.data, made.failed.size);
+        (void)pthread_mutex_unlock(&s->transfer->lock);
+        CHECK(status == STATUS_OK); /* as in transfer_send() */
         transfer_count_group(s->transfer, group, buf_bytes(&made.failed));
         transfer_note_columns(s->transfer, group, &made.notices);
         transfer_note_dropped(s, group, &made.unmatched,
@@ -339,7 +350,7 @@ static bool send_group(const struct sending *s, size_t number)
         return send_object(s, group, PLACE_BACKUP) == SENT;
     }
     if (group_is_in(group, WINDOW_ERRORS)) {
-        bool is_sent = put_errors(s, group, group->error_type, &group->data, true);
+        bool is_sent = send_error_group(s, group, true);
         if (is_sent) {
             transfer_count_group(s->transfer, group, buf_bytes(&group->data));
         }
@@ -352,7 +363,7 @@ static bool send_group(const struct sending *s, size_t number)
     return sent == SENT;
 }
 
-enum status send_function_errors(const struct sending *s, struct error *error)
+bool send_function_errors(const struct sending *s)
 {
     struct transfer *t = s->transfer;
     for (size_t i = 0; i < t->group_count && s->plan->spec.function[0] != '\0'; i++) {
@@ -360,17 +371,14 @@ enum status send_function_errors(const struct sending *s, struct error *error)
         if (!group_is_in(group, WINDOW_ERRORS) || t->is_sent[i]) {
             continue;
         }
-        if (s->plan->spec.backup[0] == '\0' && !keeps_objects(s)) {
-            return error_set(error, STATUS_INVALID, NO_BACKUP_TEXT);
-        }
-        if (!send_errors(s, group, group->error_type, &group->data)) {
-            return STATUS_CANCELLED;
+        if (!send_error_group(s, group, false)) {
+            return false;
         }
         if (!atomic_exchange(&t->is_sent[i], true)) { /* a helper may have written it too */
             transfer_count_group(t, group, buf_bytes(&group->data));
         }
     }
-    return STATUS_OK;
+    return true;
 }
 
 /* Many partitions are many small objects: several are on their way at a time. */
@@ -432,7 +440,7 @@ static bool send_errors_before_objects(const struct sending *s)
         has_data && has_failures && t->lane != NULL ? place_of(s, PLACE_MAIN, &why) : NULL;
     bool is_due = place != NULL && target_has_objects(place->target.type);
     place_drop(place);
-    if (!is_due || send_function_errors(s, &why) != STATUS_CANCELLED) {
+    if (!is_due || send_function_errors(s)) {
         return true;
     }
     enum objects_failure failure = objects_last_failure(sink_objects(s->sink));
@@ -461,6 +469,12 @@ static bool send_part(struct transfer *t)
     while (count > 0) {
         (void)pthread_join(helpers[--count], NULL);
     }
+    /* A window may have thousands of objects, so their errors are kept together. */
+    const struct rejections unkept = {.lines = buf_bytes(&t->unkept), .has_other_place = true};
+    if (unkept.lines.size > 0 && !keep_until_done(&share.sending, unkept, false)) {
+        return false;
+    }
+    t->unkept.size = 0;
     return !atomic_load(&is_stopped);
 }
 
@@ -498,7 +512,9 @@ bool transfer_send(struct transfer *t)
         t->progress = calloc(t->group_count + 1, sizeof(struct progress *));
         /* The next life of this worker, or another one, begins at the checkpoint again. */
         CHECK(t->is_sent != NULL && t->progress != NULL);
-        digest_groups(t);
+        if (t->second_try == NULL) { /* records that fail again leave it, and must change no name */
+            digest_groups(t);
+        }
         for (size_t i = 0; i < t->group_count; i++) {
             t->bundle->groups[i].schemas = buf_bytes(&t->bundle->schemas);
             t->bundle->groups[i].origins = buf_bytes(&t->bundle->origins);
@@ -530,6 +546,7 @@ void transfer_release(struct transfer *t)
 {
     transfer_reset(t, WINDOW_SOURCE);
     free(t->carried.states);
+    buf_release(&t->unkept);
     (void)pthread_mutex_destroy(&t->lock);
 }
 

@@ -1,11 +1,12 @@
 /* Records on their way to the targets of one version of a definition: a window of a shard, or the
- * contents of an error object that is redriven.
+ * contents of an error object that is redriven, or rejected records that are retried.
  *
  *     send.c      the parts in their order, and objects
  *     results.h   a function's results, for the next attempt at a window
  *     earlier.c   the objects of an attempt whose results are not stored
  *     leftovers.h those of an earlier redrive
  *     requests.c  targets that take records, through destination.h
+ *     keep.h      rejected records, for the cluster's store
  *     backed_up.c a table's group that an earlier worker has given up
  *     give_up.c   the limits of an event source mapping
  *     reenter.c   records of one version are processed under another
@@ -33,8 +34,6 @@ void retry_wait(struct retry *retry, struct lane *lane, const struct sink *sink,
 void retry_done(struct retry *retry, struct lane *lane);
 void lane_tell(struct lane *lane, const char *trouble);
 
-#define NO_BACKUP_TEXT "records cannot be processed, and no --backup is configured"
-
 enum { TRANSFER_RANGE_BYTES = 256, REPEATS_SHOWN_MS = 3600 * 1000 };
 
 /* Which records of a group a target has, for whoever sends the same records under another plan. */
@@ -44,11 +43,15 @@ struct carried {
 };
 
 struct progress;
+struct second_try;
 
 struct transfer {
     /* Given by the owner, and borrowed. */
     struct worker *worker;
-    struct lane *lane; /* NULL: a redrive, which gives up after a few attempts */
+    struct lane *lane;                   /* NULL: a redrive, which gives up after a few attempts */
+    const struct second_try *second_try; /* not NULL: the redrive is of kept records */
+    atomic_bool *is_rejected_again;      /* of a redrive, by an item's index: with all its rows */
+    uint32_t run;                        /* of the definition */
     const atomic_bool *stop;
     struct sink *sink;
     struct evaluator **evaluator;
@@ -80,10 +83,12 @@ struct transfer {
     atomic_bool is_refused;       /* the last failure will not pass by itself */
 
     pthread_mutex_t lock;
+    struct buf
+        unkept; /* `lock`: lines of errors from objects, which are kept at the end of the part */
     char repeat_cause[TROUBLE_BYTES]; /* `lock`: of transfer_warn_of_repeats(); "": none */
     char trouble[TROUBLE_BYTES];      /* `lock`: why a function below has returned false */
     struct {                          /* `lock`: of the groups that are sent, under any plan */
-        uint64_t records, rejected, given_up, unconverted;
+        uint64_t records, rejected, unconverted;
         char reason[FLOW_REASON_BYTES];
     } counts;
     struct { /* ditto */
@@ -118,6 +123,9 @@ enum place_role { PLACE_MAIN, PLACE_BACKUP, PLACE_FUNCTION };
 /* The plan's target, as it is now; place_drop() it. NULL with a sentence. */
 struct place *place_of(const struct sending *s, enum place_role role, struct error *error);
 
+/* Whether its target is promised each record once. One that does not exist may be. */
+bool plan_is_exact(struct worker *worker, const struct plan *plan);
+
 /* The lane's newest plan, kept for the caller, if it delivers otherwise than `plan`. Else NULL. */
 struct plan *lane_successor(struct lane *lane, const struct plan *plan);
 
@@ -132,26 +140,19 @@ void transfer_release(struct transfer *transfer);
  * is late will change that. May ask them. */
 bool transfer_is_untouched(struct transfer *transfer);
 
-/* Of objects or files that were stored. */
-void transfer_count_objects(struct transfer *transfer, uint64_t count, uint64_t bytes);
-/* Of rows that were delivered: their members without a column go into the report. */
-void transfer_count_unmatched(struct transfer *transfer, const struct unmatched *unmatched);
-
 /* Of the main target. Also when there is none now: whoever waits for it sees what it is. */
 bool keeps_objects(const struct sending *s);
-/* Whether its target is promised each record once. One that does not exist may be. */
-bool plan_is_exact(struct worker *worker, const struct plan *plan);
 bool group_is_in(const struct group *group, enum window_part part);
 /* The group whose object send_errors() writes. It borrows from the arguments. */
 struct group error_group(const struct sending *s, const struct group *like, const char *type,
                          const struct buf *lines);
-/* Writes lines of errors, for the records of the group `like`. False: stopped. */
+/* Writes lines of errors into an object, for the records of the group `like`. False: stopped. */
 bool send_errors(const struct sending *s, const struct group *like, const char *type,
                  const struct buf *lines);
 /* Before a commit or an object. If the plan has a function, writes the part WINDOW_ERRORS early: in a
  * repetition the function may accept those records, while the target keeps this attempt's data.
- * INVALID: there is no backup. CANCELLED: stopped. */
-NODISCARD enum status send_function_errors(const struct sending *s, struct error *error);
+ * False: stopped. */
+bool send_function_errors(const struct sending *s);
 /* An object in the target of that role. It borrows from both. */
 struct object object_of(const struct sending *s, enum place_role role,
                         const struct made_object *made);
@@ -170,14 +171,19 @@ void transfer_warn_of_repeats(struct transfer *transfer, const char *why);
 
 /* ---- counts.c; any thread of the transfer ---- */
 
+/* Of objects or files that were stored. */
+void transfer_count_objects(struct transfer *transfer, uint64_t count, uint64_t bytes);
+/* Of rows that were delivered: their members without a column go into the report. */
+void transfer_count_unmatched(struct transfer *transfer, const struct unmatched *unmatched);
+
 /* How many of its records have one of these lines of errors. */
 uint64_t group_records_with_errors(const struct group *group, struct bytes lines);
 /* A group is sent. Its records count as delivered, except for those with a line in `errors`. */
 void transfer_count_group(struct transfer *transfer, const struct group *group,
                           struct bytes errors);
-/* Further exceptions, which have no line: OUTCOME_REJECTED, or in a lane OUTCOME_GIVEN_UP. */
-void transfer_count_undelivered(struct transfer *transfer, enum flow_outcome outcome,
-                                uint64_t count, const char *reason);
+/* Further exceptions, which have no line. Anybody may see the reason. */
+void transfer_count_rejected(struct transfer *transfer, const struct group *group, uint64_t count,
+                             const char *reason);
 /* After the whole window, and before its checkpoint. Blocks. False: stopped. */
 bool transfer_store_counts(struct transfer *transfer, const struct window_span *span);
 
@@ -188,9 +194,8 @@ void transfer_note_dropped(const struct sending *s, const struct group *group,
                            const struct unmatched *unmatched, enum remedy remedy);
 void transfer_note_columns(struct transfer *t, const struct group *group,
                            const struct column_notices *notices);
-/* It has rejected records. `first` is NULL if an earlier worker did that. */
-void transfer_note_rejected(struct transfer *t, const struct group *group,
-                            const struct failure *first);
+/* It has rejected records, the first one for this reason. */
+void transfer_note_rejected(struct transfer *t, const struct group *group, const char *reason);
 /* After the whole window, which has so many `rejected` records. */
 void transfer_write_flaws(struct transfer *t, uint64_t rejected, struct flow_flaws *out);
 
@@ -206,11 +211,14 @@ struct progress {
     uint64_t failures; /* invocations of a mapping's function with the `most` records at `first` */
     uint64_t uncertain_since_ms; /* these two: as in struct attempt */
     uint32_t declines;
+    struct error last_failure; /* of a mapping's function, with the records at `first` */
     struct receipt receipt;
     struct retry retry;
     const struct destination *destination; /* of the last attempt */
     void *staged;                          /* that destination's own, such as its files; or NULL */
-    bool may_be_backed_up;                 /* by an earlier attempt, but the backup does not say */
+    bool is_backed_up;     /* by an earlier attempt, whose line for each record the receipt has */
+    bool may_be_backed_up; /* by an earlier attempt, but the backup does not say */
+    bool waits_to_keep;    /* the last attempt has failed only at keeping its rejected records */
     bool is_rolled_back;   /* a database lacked it at the last commit, which certainly failed */
     bool may_be_committed; /* a commit to an Iceberg table has an unknown outcome */
 };
@@ -262,6 +270,8 @@ struct reentry {
     const size_t *records;
     struct progress *const *progress; /* of each group, or NULL: what is delivered stays out */
     size_t count;
+    const struct bytes
+        *partition_keys; /* of errors, by an item's index; NULL: the lines have them */
 };
 /* Fills transfer->bundle, which is empty, under transfer->plan. Each record enters at the step that
  * it had reached or failed at. False: stopped, and the bundle is only fit to be released. */

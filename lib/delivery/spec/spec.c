@@ -237,10 +237,7 @@ static enum status check_invoking(const struct spec *spec, struct error *error)
         spec->input != INPUT_RAW) {
         return error_set(error, STATUS_INVALID, "a function is invoked with unprocessed records");
     }
-    return spec->retry_ms == 0 || spec->backup[0] != '\0'
-               ? STATUS_OK
-               : error_set(error, STATUS_INVALID,
-                           "a retry limit needs a backup for the records that fail");
+    return STATUS_OK;
 }
 
 static enum status check_details(const struct spec *spec, struct error *error)

@@ -1,5 +1,5 @@
 /* A group on its way into an Iceberg table, in the two steps of a transaction: iceberg_stage() writes
- * files that no reader sees, and iceberg_commit() adds them once the rejected records are in the backup.
+ * files that no reader sees, and iceberg_commit() adds them once the rejected records are kept.
  * The files serve all attempts, so an outage does not fill the store. */
 #include <inttypes.h>
 
@@ -351,10 +351,6 @@ static enum status iceberg_stage(const struct sending *s, const struct place *pl
         status = stage_evolving(s, &table, p, error);
         status = status == STATUS_OK ? fill_receipt(p, error) : status;
     }
-    if (status == STATUS_OK && !p->receipt.is_open &&
-        (p->receipt.refused == 0 || s->plan->spec.backup[0] != '\0')) {
-        transfer_retry_done(s, &p->retry); /* no commit follows, which would do that */
-    }
     return status;
 }
 
@@ -484,13 +480,11 @@ static enum status iceberg_try(const struct destination_trial *trial, struct err
                                                              : status;
 }
 
-const struct destination iceberg_destination = {
-    .failure_type = FAILED_ICEBERG,
-    .metric = DESTINATION_METRIC(ICEBERG),
-    .rejection_hint = "; widen the column with update --columns, or name a new --table and rewind",
-    .counts_files = true,
-    .knows_commits = true,
-    .try = iceberg_try,
-    .send = iceberg_stage,
-    .commit = iceberg_commit,
-    .free_staged = iceberg_staged_free};
+const struct destination iceberg_destination = {.failure_type = FAILED_ICEBERG,
+                                                .metric = DESTINATION_METRIC(ICEBERG),
+                                                .counts_files = true,
+                                                .knows_commits = true,
+                                                .try = iceberg_try,
+                                                .send = iceberg_stage,
+                                                .commit = iceberg_commit,
+                                                .free_staged = iceberg_staged_free};

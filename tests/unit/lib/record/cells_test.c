@@ -96,7 +96,7 @@ TEST(decimals_come_from_their_digits_and_are_never_rounded)
         rows_of("a decimal(38,1)", "{'a':-9999999999999999999999999999999999999.9}"),
         "[-9999999999999999999999999999999999999.9]");
     assert_rejected("a decimal(4,2)", "{'a':19.999}",
-                    "Column a (decimal(4,2)) cannot take '19.999': it has too many digits after");
+                    "Column a (decimal(4,2)) cannot take the value: it has too many digits after");
     assert_rejected("a decimal(4,2)", "{'a':100}", "before the point");
     assert_rejected("a decimal(38)", "{'a':1e999999999999}", "before the point");
     assert_rejected("a decimal", "{'a':NaN}", "not a number");
@@ -128,8 +128,8 @@ TEST(nested_values_are_matched_at_every_depth)
                         "[[[1 [K [1 null] e []]] null [null null]]]");
     assert_string_equal(rows_of(columns, "{'a':{'tags':{'k':2}}}{'a':[[7,[]]]}"),
                         "[[[null [k [2]]]]][[[7 []]]]");
-    assert_rejected(columns, "{'a':[{'n':'x'}]}", "Column a.n (int) cannot take 'x'");
-    assert_rejected(columns, "{'a':[{'tags':[1]}]}", "Column a.tags (map) cannot take '[1]'");
+    assert_rejected(columns, "{'a':[{'n':'x'}]}", "Column a.n (int) cannot take the value");
+    assert_rejected(columns, "{'a':[{'tags':[1]}]}", "Column a.tags (map) cannot take the value");
     assert_rejected(columns, "{'a':[[1,{},3]]}", "more elements than");
 }
 
@@ -148,7 +148,7 @@ TEST(what_no_column_wants_need_not_be_strict_json)
                 "\xef\xbb\xbf{'x':NaN,'y':['\\ud83d','\xe4\t',-Infinity],'\xe4':{},'n':1}"),
         "[1]");
     assert_rejected("s string", "{'s':'\\ud83d'}",
-                    "Column s (string) cannot take '\\ud83d': it is not");
+                    "Column s (string) cannot take the value: it is not");
     assert_rejected("s string", "{'s':['\xe4']}", "not UTF-8");
     assert_string_equal(rows_of("n int", " \r\n"), "");
     assert_string_equal(rows_of("n int", ""), "");
@@ -159,7 +159,7 @@ TEST(a_broken_line_is_rejected_alone_and_with_its_place)
     assert_string_equal(
         rows_of("n int", "{'n':1}\n{'n':2,'s':'cut\n{'n':3}\n{'n':4,}\n{'n':5}"),
         "[1]<{\"n\":2,\"s\":\"cut\n|The record is not valid JSON: it is cut off after 15 "
-        "bytes.>[3]<{\"n\":4,}\n|The record is not valid JSON at byte 8: '}\n'.>[5]");
+        "bytes.>[3]<{\"n\":4,}\n|The record is not valid JSON at byte 8.>[5]");
     assert_string_equal(rows_of("n int", "text\r{'n':1}"),
                         "<text\r|The record is not a JSON object.>[1]");
     assert_non_null(strstr(rows_of("n int", "{'n':'x'} {'n':2}"), ">[2]"));

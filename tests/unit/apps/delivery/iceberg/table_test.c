@@ -296,7 +296,7 @@ TEST_IN(NULL, clear, the_last_valid_change_of_a_key_wins)
     assert_int_equal(files->unmatched.count, 0);
     struct bytes data = lake.stored[1].body, failed = buf_bytes(&files->failed);
     assert_true(find(data, "one") && find(data, "two") && !find(data, "old"));
-    assert_true(find(failed, "Column id") && find(failed, "Column id") < find(failed, "'bad'"));
+    assert_true(find(failed, "Column id") && find(failed, "Column id") < find(failed, "Column n "));
     assert_int_equal(commit(), STATUS_OK);
     iceberg_list_summarize(&lake.list, lake.writer, &lake.snapshot, &summary);
     assert_non_null(find(buf_bytes(&summary.out), "\"operation\":\"overwrite\""));

@@ -112,7 +112,8 @@ TEST(records_are_taken_apart_and_sorted_by_their_keys)
                  "{\"rawData\":\"eyJ2IjoxfQ==\",\"errorCode\":"
                  "\"DynamicPartitioning.MetadataExtractionFailed\",\"errorMessage\":"
                  "\"partitionKeys values must not be null or empty\",\"attemptsMade\":1,"
-                 "\"arrivalTimestamp\":1000,\"attemptEndingTimestamp\":1000}\n");
+                 "\"arrivalTimestamp\":1000,\"attemptEndingTimestamp\":1000,"
+                 "\"weirPosition\":\"000000000000000000000000002e\"}\n");
 }
 
 TEST(no_object_goes_into_the_partition_of_another)
