@@ -128,6 +128,7 @@ def test_reports_show_users_text_escaped(cluster):
     for words in reports:
         for form in [], ["--json"]:
             shown = on_terminal(cluster, *words, *form)
+            assert "\\u000a" not in shown or "evil" in shown, f"{words} escapes a line break of its own"
             assert not forgery(shown, keeps_lines=not form and (words == ["get", "plain"] or words[:2] == ["sql", "describe"])), words
             if "evil" in shown and not form and words[-1] not in TEXTS:
                 quoting.add(" ".join(words[:2]))

@@ -99,8 +99,9 @@ static void list_rewinds(struct program *program, const char *stream, struct jso
             json_string(json, "command", command);
             json_object_end(json);
         } else {
-            (void)printf("%s  %s%s\n    %s\n", heading, id,
-                         reads_it ? "" : ", if it reads this stream", command);
+            (void)fputs(heading, stdout);
+            (void)printf("  %s%s\n    %s\n", id, reads_it ? "" : ", if it reads this stream",
+                         command);
             heading = "";
         }
     }

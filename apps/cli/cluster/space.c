@@ -66,8 +66,8 @@ static void print_advice(const struct weir_space *space, size_t shown)
     }
     for (size_t i = 0; i < shown; i++) {
         if ((advised >> space->logs[i].kind & 1) == 0) {
-            (void)printf(advised == 0 ? "\nTo free the space of\n  %s\n" : "  %s\n",
-                         kinds[space->logs[i].kind].advice);
+            (void)fputs(advised == 0 ? "\nTo free the space of\n  " : "  ", stdout);
+            (void)puts(kinds[space->logs[i].kind].advice);
             advised |= 1U << space->logs[i].kind;
         }
     }

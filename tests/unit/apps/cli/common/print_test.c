@@ -28,8 +28,8 @@ TEST(arguments_are_escaped_and_the_format_is_not)
 TEST(all_that_a_terminal_obeys_is_escaped)
 {
     assert_prints("\\u007f\\u0085\\u009b", "%s", "\x7f\xc2\x85\xc2\x9b");
-    assert_prints("\\u2028\\u202e\\u2066\\u200f", "%s",
-                  "\xe2\x80\xa8\xe2\x80\xae\xe2\x81\xa6\xe2\x80\x8f");
+    assert_prints("\\u2028\\u202e\\u2066\\u2069\\u202c\\u200f", "%s",
+                  "\xe2\x80\xa8\xe2\x80\xae\xe2\x81\xa6\xe2\x81\xa9\xe2\x80\xac\xe2\x80\x8f");
     assert_prints("\\ufffd[\\ufffd\\ufffd\\ufffd\\ufffd", "%s", "\x9b[\xc0\x8a\xe2\x80");
     assert_prints("Łódź\xc2\xa0表 😀 שלום a\\b", "%s", "Łódź\xc2\xa0表 😀 שלום a\\b");
 }
