@@ -42,7 +42,7 @@ static enum status choose_output(struct pick *pick, const struct program *progra
     const char *registry = args_given(args, "--registry", 0);
     bool is_raw = args_given(args, "--raw", 0) != NULL;
     pick->shows_details = args_given(args, "--details", 0) != NULL;
-    pick->guards_terminal = print_is_to_terminal();
+    pick->guards_terminal = !is_raw && print_is_to_terminal();
     pick->is_json = program->json || pick->shows_details;
     bool is_plain = !pick->is_json && pick->format == NULL;
     if (pick->is_json && pick->format != NULL) {
