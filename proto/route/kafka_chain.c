@@ -28,7 +28,8 @@ struct kafka_link kafka_link_at(const Weir__KafkaTopic *topic, uint32_t partitio
     if (index > 0) {
         CHECK(at <= topic->n_closed && topic->closed[at - 1]->partition == partition);
         link.first_offset = topic->closed[at - 1]->end_offset;
-        link.epochs_before = topic->closed[at - 1]->last_epoch;
+        link.epochs_before =
+            topic->closed[at - 1]->last_epoch - (topic->closed[at - 1]->shares_epoch ? 1 : 0);
     }
     if (at < topic->n_closed && topic->closed[at]->partition == partition) {
         link.shard = topic->closed[at]->shard;
@@ -151,6 +152,7 @@ NODISCARD static bool close_last_link(Weir__KafkaTopic *topic, const struct kafk
     link->last_epoch =
         CHAIN_MUTANT(EPOCHS_RESTART) ? split->epoch : kafka_link_epoch(&last, split->epoch);
     link->producers_end = split->producers_end;
+    link->shares_epoch = split->shares_epoch && split->epoch > 0;
     memmove(list + at + 1, list + at, (topic->n_closed++ - at) * sizeof(Weir__KafkaLink *));
     list[at] = link;
     return true;

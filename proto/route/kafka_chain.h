@@ -3,7 +3,8 @@
  *
  * Every shard counts its ordinals and epochs by itself. A link says what Kafka's clients see in their
  * place. Example: shard 0 was split in its epoch 3 after 100 records. Ordinal 5 of shard 1 is then
- * offset 105 of the partition, and epoch 1 of shard 1 is its leader epoch 4.
+ * offset 105 of the partition, and epoch 1 of shard 1 is still its leader epoch 3: as in Kafka, a
+ * growth changes nothing for the clients of a partition.
  *
  * Pure. Any thread. A partition must be below topic->n_shards. */
 #pragma once
@@ -55,6 +56,7 @@ struct kafka_split {
     uint64_t ordinal_end;  /* of the parent, at its committed SEAL */
     uint32_t epoch;        /* the parent's newest */
     uint64_t producers_end;
+    bool shares_epoch; /* false: the child's first epoch is the partition's next one */
 };
 /* The packed topic grows by at most so much with a split. */
 enum { KAFKA_SPLIT_BYTES_MAX = 56 };

@@ -91,16 +91,33 @@ def test_a_partition_goes_on_through_splits(cluster, kafka):
             assert p.produce(record_batch([b"%d" % at], created_ms=at)) == len(values)
             values[len(values)] = b"%d" % at
         epochs.append(p.connection.topic(topic).partitions[0].leader_epoch)
-    assert open_shards(cluster, topic) == [5, 2, 4, 6] and epochs == sorted(set(epochs))
+    assert open_shards(cluster, topic) == [5, 2, 4, 6] and len(set(epochs)) == 1  # as in Kafka
     assert contents(p) == contents(p, each=1) == values and contents(p, 3) == {3: b"900", 4: b"400", 5: b"500"}
     first = p.fetch(0, wait=LONG_MS, epoch=epochs[-1])
     assert (first.log_start_offset, first.high_watermark) == (0, 6)
-    assert [next(batches_in(p.fetch(offset, wait=LONG_MS).records)).leader_epoch for offset in (0, 2, 4)] == [epochs[0], epochs[1], epochs[3]]
-    assert (p.fetch(0, epoch=epochs[0]).error_code, p.fetch(7).error_code) == (E.FENCED_LEADER_EPOCH, E.OFFSET_OUT_OF_RANGE)
+    assert [next(batches_in(p.fetch(offset, wait=LONG_MS).records)).leader_epoch for offset in (0, 2, 4)] == epochs[:3]
+    assert (p.fetch(0, epoch=epochs[0] + 1).error_code, p.fetch(7).error_code) == (E.UNKNOWN_LEADER_EPOCH, E.OFFSET_OUT_OF_RANGE)
     assert [p.find(at) for at in (EARLIEST, LATEST, 0, 150, 350, 901, MAX_TIMESTAMP)] == [
         (0, -1), (6, -1), (0, 100), (1, 300), (3, 900), (-1, -1), (3, 900)]
-    assert [p.epoch_end(epoch) for epoch in epochs] == list(zip(epochs, (2, 4, 4, 6)))
+    assert p.epoch_end(epochs[0]) == (epochs[0], 6)
     assert [Partition(kafka, topic, index).produce([b"new"]) for index in (1, 2, 3)] == [0, 0, 0]
+
+
+def test_only_a_new_leader_begins_a_new_epoch(cluster, kafka):
+    p, ends = Partition(kafka, topic := kafka.create_topic()), {}
+    for step in "stay", "move", "split", "move", "split", "split", "move":
+        shard = open_shards(cluster, topic)[0]
+        if step == "move":
+            broker = int(cluster.shards(topic)[shard]["leader"][-1]) % 3 + 1
+            ctl(cluster, f"leader move {topic} {shard} broker-{broker}")
+            p = Partition(kafka, topic).find_leader(broker)
+        elif step == "split":
+            p = split(cluster, kafka, topic)
+        offset = p.produce([b"x"])
+        ends[next(batches_in(p.fetch(offset, wait=LONG_MS).records)).leader_epoch] = offset + 1
+    assert list(ends.values()) == [1, 3, 6, 7]
+    assert [p.epoch_end(epoch) for epoch in ends] == list(ends.items())
+    assert p.fetch(0, epoch=min(ends)).error_code == E.FENCED_LEADER_EPOCH
 
 
 @pytest.mark.main
@@ -352,7 +369,7 @@ def test_a_partition_begins_with_its_child_when_the_parent_has_expired(cluster, 
         return p.fetch(0, wait=LONG_MS).error_code == E.OFFSET_OUT_OF_RANGE
     wait_for("the parent expires", 120, is_gone)
     first = p.find(EARLIEST)[0]
-    assert first >= 1 and p.fetch(first, wait=LONG_MS).error_code == 0 and p.epoch_end(1) == (1, 1)
+    assert first >= 1 and p.fetch(first, wait=LONG_MS).error_code == 0 and p.epoch_end(0) == (0, 1)
     assert outcome(p, batch_of(producer, 1)) == p.find(LATEST)[0] - 1
 
 

@@ -106,7 +106,8 @@ void kafka_splits_note_seal(struct db *db, struct kafka_splits *splits, uint64_t
                                 .upper = splits->lower_children[(uint32_t)shard] + 1,
                                 .ordinal_end = ordinal_end,
                                 .epoch = row.epoch,
-                                .producers_end = db_meta(db)->next_producer};
+                                .producers_end = db_meta(db)->next_producer,
+                                .shares_epoch = command_has_reached(db, COMMAND_VERSION_9)};
     while (split.partition < topic->n_shards && topic->shards[split.partition] != (uint32_t)shard) {
         split.partition++;
     }

@@ -144,7 +144,8 @@ void cluster_advance(struct world *w, uint32_t number)
         struct kafka_split split = {.lower = shard->lower_child,
                                     .upper = shard->lower_child + 1,
                                     .ordinal_end = ordinal_end_of(shard),
-                                    .epoch = shard->epoch};
+                                    .epoch = shard->epoch,
+                                    .shares_epoch = !rng_once_in(&w->rng, 4)};
         while (w->topic->shards[split.partition] != number) {
             split.partition++;
         }
