@@ -9,7 +9,7 @@ find_library(JQ_LIBRARY jq)
 if(NOT JQ_INCLUDE OR NOT JQ_LIBRARY)
     weir_missing(libjq)
 endif()
-weir_library(delivery_window SOURCES window/window.c LINK base)
+weir_library(delivery_window SOURCES window/window.c window/precedence.c LINK base)
 weir_library(delivery_format SOURCES format/format.c format/deflate.c format/blocks.c
     LINK delivery_spec base PkgConfig::ISAL PkgConfig::ZSTD PkgConfig::SNAPPY)
 add_subdirectory(parquet)
@@ -39,7 +39,8 @@ file(GLOB_RECURSE destinations CONFIGURE_DEPENDS destination/*.c)
 weir_library(delivery_destination SOURCES ${destinations} LINK delivery_transfer analytics_stated)
 weir_library(delivery_redrive SOURCES redrive/redrive.c redrive/redrives.c redrive/lookup.c redrive/repeats.c redrive/resume.c
     redrive/retries.c redrive/kept.c redrive/overlap.c LINK delivery_transfer)
-weir_library(delivery_running SOURCES running/delivery.c running/lane.c running/correct.c LINK delivery_transfer)
+weir_library(delivery_running SOURCES running/delivery.c running/lane.c running/correct.c running/order.c running/scan.c
+    LINK delivery_transfer analytics_merge)
 weir_library(delivery_registry SOURCES registry/registry.c LINK objects proto_schema PkgConfig::CURL)
 weir_library(delivery_server SOURCES server/reconcile.c server/members.c server/reports.c server/trial.c server/schemas.c
     LINK delivery_registry delivery_running delivery_redrive delivery_destination)

@@ -6,8 +6,10 @@
 
 #include "base/cleanup.h"
 #include "client/admin/admin.h"
+#include "client/admin/stream_history.h"
 #include "client/admin/stream_key.h"
 #include "client/handle/result.h"
+#include "proto/schema/command_version.h"
 #include "proto/schema/in_arena.h"
 
 void weir_stream_settings_free(struct weir_stream_settings *settings)
@@ -19,7 +21,25 @@ struct whole_settings {
     struct weir_stream_settings settings; /* first: callers get its address */
     uint32_t retention_mib;
     enum weir_kafka_state kafka;
+    bool has_grown;
+    uint64_t recoveries;
+    uint32_t command_version;
 };
+
+bool admin_settings_has_grown(const struct weir_stream_settings *settings)
+{
+    return ((const struct whole_settings *)settings)->has_grown;
+}
+
+bool admin_settings_has_version_9(const struct weir_stream_settings *settings)
+{
+    return ((const struct whole_settings *)settings)->command_version >= COMMAND_VERSION_9;
+}
+
+uint64_t admin_settings_recoveries(const struct weir_stream_settings *settings)
+{
+    return ((const struct whole_settings *)settings)->recoveries;
+}
 
 uint32_t weir_stream_settings_retention_mib(const struct weir_stream_settings *settings)
 {
@@ -44,7 +64,6 @@ static const char *copy(struct arena *arena, const char *text)
 static enum status fill(struct broker_calls *all, const struct cluster *cluster,
                         const struct route_stream *stream, struct error *error)
 {
-    (void)cluster;
     const Weir__StreamAttributes *from = stream->attributes;
     struct arena *arena = all->arena;
     struct weir_stream_tag *tags = in_arena_take(arena, from->n_tags * sizeof(*tags));
@@ -64,10 +83,14 @@ static enum status fill(struct broker_calls *all, const struct cluster *cluster,
             (struct weir_stream_consumer){copy(arena, one->name), one->created_s * 1000,
                                           one->state == WEIR__CONSUMER_STATE__CONSUMER_ACTIVE};
     }
+    struct whole_settings *result = CONTAINER_OF(all, struct asking, calls)->result;
+    result->command_version = route_settings(cluster_metadata(cluster))->command_version;
+    result->has_grown = from->kafka != NULL && from->kafka->n_closed > 0;
     for (uint32_t i = 0; i < stream->shard_count; i++) {
         created_ms[i] = stream->shards[i].created_s * 1000;
+        result->has_grown |= from->kafka != NULL && stream->shards[i].waiting;
+        result->recoveries += stream->shards[i].generation;
     }
-    struct whole_settings *result = CONTAINER_OF(all, struct asking, calls)->result;
     result->retention_mib = from->retention_mib;
     result->kafka = from->kafka == NULL      ? WEIR_KAFKA_OFF
                     : from->kafka->keeps_all ? WEIR_KAFKA_KEEPS_ALL
@@ -96,6 +119,17 @@ enum weir_status weir_stream_settings_cached(struct weir_client *client, const c
     struct asking a = {{.stream = admin_text(name), .prepare = fill, .arena = result_arena(result)},
                        result};
     return result_give(result, broker_calls_run(client, &a.calls, timeout_ms, error), out, error);
+}
+
+enum weir_status admin_has_grown_cached(struct weir_client *client, const char *name,
+                                        uint32_t timeout_ms, bool *out, struct weir_error *error)
+{
+    struct weir_stream_settings *settings = NULL;
+    enum weir_status status =
+        weir_stream_settings_cached(client, name, timeout_ms, &settings, error);
+    *out = status == WEIR_OK && admin_settings_has_grown(settings);
+    weir_stream_settings_free(settings);
+    return status;
 }
 
 struct key_lookup {

@@ -33,12 +33,12 @@ def structured(kind, fields, **options):
     return kind(**options, **{name: convert(name, value) for name, value in fields.items()})
 
 
-def record_batch(values, codec="none", producer=(-1, -1, -1), created_ms=None):
-    """Records without keys. `producer` is its ID, its epoch and the first sequence."""
+def record_batch(values, codec="none", producer=(-1, -1, -1), created_ms=None, keys=None):
+    """Records without keys, or one of `keys` for each value. `producer` is its ID, its epoch and the first sequence."""
     from kafka.record.default_records import DefaultRecordBatchBuilder
     builder = DefaultRecordBatchBuilder(2, CODECS.index(codec), False, *producer, 2**31 - 1)
     for delta, value in enumerate(values):
-        builder.append(delta, int(time.time() * 1000) if created_ms is None else created_ms, None, value, [])
+        builder.append(delta, int(time.time() * 1000) if created_ms is None else created_ms, keys and keys[delta], value, [])
     return bytes(builder.build())
 
 

@@ -313,8 +313,11 @@ size_t course_next(const struct course *course, bool may_pause)
     if (first == SIZE_MAX || course->is_in_order) {
         return first != SIZE_MAX && has_record(course, first, may_pause) ? first : SIZE_MAX;
     }
-    for (size_t i = 0; !may_pause && i < count; i++) {
-        size_t shard = (course->cursor + i) % count;
+    size_t candidates = course->shard_order == SHARDS_APART        ? count
+                        : course->shard_order == SHARDS_BY_ARRIVAL ? 1
+                                                                   : 0;
+    for (size_t i = 0; !may_pause && i < candidates; i++) {
+        size_t shard = course->shard_order == SHARDS_APART ? (course->cursor + i) % count : first;
         if (has_record(course, shard, false) &&
             (course->strands[shard]->has_begun ||
              (shard == first && are_parents_stored(course, shard)))) {

@@ -70,6 +70,13 @@ struct closed_results {
     } outputs[PLAN_INPUTS_MAX];
 };
 
+/* How a course without state reads by shard. */
+enum shard_order {
+    SHARDS_APART,      /* no shard waits for another, except for its first record */
+    SHARDS_BY_ARRIVAL, /* an input is a topic that has grown, so a key may be in several shards */
+    SHARDS_HELD,       /* the same, but other tasks have some of them: nothing is read */
+};
+
 struct known_errors;
 struct strand;
 
@@ -117,7 +124,8 @@ struct course {
     struct weir_mark *last_marks; /* of each stream */
     struct weir_mark marks[BATCH_ROWS];
     /* By shard: */
-    struct strand **strands; /* of each one */
+    enum shard_order shard_order; /* the owner may change it at any time */
+    struct strand **strands;      /* of each one */
     size_t strand_capacity;
     struct origins others; /* records of other shards that had the time of this turn's first one */
     size_t current;        /* whose records are put; SIZE_MAX: nobody's */

@@ -20,6 +20,8 @@ enum {
     BLOCK_MS = 50,           /* for which a reader gathers rows, unless they fill a piece */
     REST_AFTER_MS = 5000,    /* without a record in any task, until blocks go only with positions */
     CLOCK_MARGIN_MS = 10000, /* by which clocks may differ, where more only costs time */
+    TOPIC_LOOK_MS = 5,       /* for a growth; less than its first split takes */
+    STREAM_LOOK_MS = 250,    /* the same, while no input is a topic */
     ROUND_RECORDS = 20000,
     ROUND_MS = 100, /* a round of costly records ends sooner, so that its load is reported */
 };
@@ -82,6 +84,7 @@ struct live {
     struct arena texts; /* sequence numbers, ditto */
     struct outputs *outputs;
     struct live_schemas schemas;
+    uint64_t growth_due_ms;   /* when its inputs are next looked at, by the steady clock */
     int64_t reach_ms;         /* before options.resume_ms, of all windows together */
     int64_t clock_offset_ms;  /* the cluster's time minus the steady clock; 0: unknown */
     uint64_t position_due_ms; /* the next call of options.position, by the steady clock */
@@ -143,6 +146,9 @@ void outputs_send(struct outputs *outputs, uint32_t writer, struct bytes piece);
 /* False: a record could not be put. */
 bool outputs_are_good(struct outputs *outputs, struct weir_error *error);
 /* Waits for what was put. */
+/* From now on, a row is stored after the earlier rows with its partition key, even if those came from
+ * another shard. Call outputs_flush() next. */
+void outputs_order_keys(struct outputs *outputs);
 bool outputs_flush(struct outputs *outputs, struct weir_error *error);
 /* Behind a flush: no more rows come from this shard. */
 void outputs_forget(struct outputs *outputs, const struct shard *shard);

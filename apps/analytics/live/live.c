@@ -1,10 +1,12 @@
 #include "apps/analytics/live/live.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "apps/analytics/live/internal.h"
 #include "base/array.h"
 #include "base/clock.h"
+#include "client/admin/stream_history.h"
 
 static void on_rows(void *context, size_t shard, size_t stream, const struct batch *rows,
                     const struct weir_mark *marks)
@@ -132,6 +134,37 @@ static bool task_is_good(struct live *live)
     return !failure || live_fail(live, WEIR_INVALID, failure);
 }
 
+/* Before it takes records by shard. Divided tasks wait until the schedule has joined them, which workers
+ * of an earlier release would not ask for. */
+static bool follow_growth(struct live *live)
+{
+    const struct live_options *options = live->options;
+    if (!options->by_shard || live->course.shard_order != SHARDS_APART ||
+        clock_steady_ms() < live->growth_due_ms || course_next(&live->course, false) == SIZE_MAX) {
+        return true;
+    }
+    bool has_topic = false, has_grown = false;
+    for (size_t i = 0; i < options->plan->input_count; i++) {
+        char name[WEIR_STREAM_NAME_BYTES];
+        struct weir_stream_settings *input = NULL;
+        (void)snprintf(name, sizeof(name), "%.*s", NAME_ARGUMENTS(options->plan->inputs[i].source));
+        if (weir_stream_settings_cached(options->client, name, options->timeout_ms, &input,
+                                        &(struct weir_error){0}) == WEIR_OK) {
+            has_topic |= weir_stream_settings_kafka(input) != WEIR_KAFKA_OFF;
+            has_grown |= admin_settings_has_grown(input) &&
+                         (is_whole(live) || admin_settings_has_version_9(input));
+        }
+        weir_stream_settings_free(input);
+    }
+    live->growth_due_ms = clock_steady_ms() + (has_topic ? TOPIC_LOOK_MS : STREAM_LOOK_MS);
+    if (!has_grown) {
+        return true;
+    }
+    live->course.shard_order = is_whole(live) ? SHARDS_BY_ARRIVAL : SHARDS_HELD;
+    outputs_order_keys(live->outputs);
+    return outputs_flush(live->outputs, &live->error);
+}
+
 /* Whatever is next in time, as far as all shards have something to say. A position lies between two
  * milliseconds, and a busy stream's round ends there only on purpose. */
 static bool take_round(struct live *live)
@@ -216,7 +249,7 @@ static bool step(struct live *live)
     if (live->schemas.is_waiting) {
         clock_sleep_ms(live->schemas.trouble[0] != '\0' ? IDLE_PAUSE_MS : SCHEMA_PAUSE_MS);
     }
-    return shards_take(live, has_more ? 0 : wait_ms) && take_round(live);
+    return shards_take(live, has_more ? 0 : wait_ms) && follow_growth(live) && take_round(live);
 }
 
 /* What goes on may be another text, whose windows have other rows. */

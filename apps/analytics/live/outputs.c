@@ -5,6 +5,8 @@
 #include "apps/analytics/live/internal.h"
 #include "base/array.h"
 #include "base/crc32c.h"
+#include "base/hash.h"
+#include "base/idmap.h"
 #include "client/producer/marks.h"
 #include "lib/sql/task/output.h"
 
@@ -27,6 +29,12 @@ struct output {
     bool is_rewrite; /* an output's second entry, for the rows of live_options.rewrite */
 };
 
+/* A partition key with rows that may not be stored yet. */
+struct unflushed_key {
+    struct idmap_node node; /* by its hash */
+    const struct shard *from;
+};
+
 struct outputs {
     const struct live_options *options;
     struct arena arena;
@@ -35,6 +43,8 @@ struct outputs {
     struct weir_stream *exchange; /* of a reader */
     uint64_t put, unflushed_bytes;
     bool has_unflushed_rewrite;
+    bool orders_keys;            /* outputs_order_keys() */
+    struct idmap unflushed_keys; /* then */
     struct json text;
     pthread_mutex_t lock;
     struct weir_error error; /* under the lock: of the first record that could not be put */
@@ -236,6 +246,47 @@ static size_t write_rows(struct outputs *outputs, const struct output *output,
     return count;
 }
 
+void outputs_order_keys(struct outputs *outputs)
+{
+    outputs->orders_keys = true;
+}
+
+static struct unflushed_key *find_key(const struct outputs *outputs, uint64_t hash)
+{
+    return (struct unflushed_key *)idmap_find(&outputs->unflushed_keys, hash);
+}
+
+/* Each input shard has its own producer, whose rows could overtake another's. False: it has failed. */
+static bool await_keys(struct outputs *outputs, const struct shard *from,
+                       const struct weir_record *records, size_t count)
+{
+    uint64_t hashes[ROWS_AT_ONCE];
+    bool has_rival = false;
+    for (size_t i = 0; i < count; i++) {
+        hashes[i] = hash_name(bytes_of(records[i].key, records[i].key_size));
+        const struct unflushed_key *key = find_key(outputs, hashes[i]);
+        has_rival |= key && key->from != from;
+    }
+    struct weir_error error;
+    if (has_rival && !outputs_flush(outputs, &error)) {
+        fail(outputs, error.status, error.text);
+        return false;
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (find_key(outputs, hashes[i])) {
+            continue;
+        }
+        struct unflushed_key *key = malloc(sizeof(*key));
+        if (!key) {
+            fail(outputs, WEIR_NO_MEMORY, NULL);
+            return false;
+        }
+        *key = (struct unflushed_key){.node.key = hashes[i], .from = from};
+        idmap_insert(&outputs->unflushed_keys, &key->node);
+    }
+    return true;
+}
+
 static void put_rows(struct outputs *outputs, struct output *output, const struct shard *from,
                      const struct batch *rows, const struct weir_mark *marks)
 {
@@ -248,6 +299,10 @@ static void put_rows(struct outputs *outputs, struct output *output, const struc
     }
     for (size_t count = 0; producer && first < rows->count; first += count) {
         count = write_rows(outputs, output, rows, first, records);
+        if (outputs->orders_keys && producer != output->producer && !outputs->text.failed &&
+            !await_keys(outputs, from, records, count)) {
+            return;
+        }
         for (size_t i = 0; i < count && outputs->options->identity; i++) {
             records[i].mark = marks[first + i];
         }
@@ -363,6 +418,7 @@ bool outputs_flush(struct outputs *outputs, struct weir_error *error)
         }
     }
     outputs->unflushed_bytes = 0;
+    idmap_free_nodes(&outputs->unflushed_keys);
     outputs->has_unflushed_rewrite = false;
     return outputs_are_good(outputs, error);
 }
@@ -395,6 +451,7 @@ void outputs_close(struct outputs *outputs)
             weir_producer_close(output->producer);
         }
         weir_stream_free(outputs->exchange);
+        idmap_free_nodes(&outputs->unflushed_keys);
         json_release(&outputs->text);
         arena_release(&outputs->arena);
         (void)pthread_mutex_destroy(&outputs->lock);

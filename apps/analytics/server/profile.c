@@ -1,6 +1,7 @@
 #include "apps/analytics/live/owners.h"
 #include "apps/analytics/server/run.h"
 #include "base/minmax.h"
+#include "client/admin/stream_history.h"
 #include "lib/sql/plan/partition.h"
 
 enum { REFRESH_MS = 1000 };
@@ -11,6 +12,7 @@ static enum weir_status count_shards(const struct app_text *text, struct weir_cl
                                      uint32_t timeout_ms, struct profile *profile,
                                      uint64_t *out_hours, struct weir_error *error)
 {
+    bool has_grown = false;
     profile->open_shards = 0;
     *out_hours = UINT32_MAX;
     for (size_t i = 0; i < text->plan->input_count; i++) {
@@ -25,7 +27,14 @@ static enum weir_status count_shards(const struct app_text *text, struct weir_cl
         }
         *out_hours = min_u64(*out_hours, stream->retention_hours);
         weir_stream_free(stream);
+        if (text->is_by_shard && !has_grown &&
+            admin_has_grown_cached(client, text->inputs[i], timeout_ms, &has_grown, error) !=
+                WEIR_OK) {
+            return error->status;
+        }
     }
+    /* A key may be in any shard of a topic that has grown, so one task must read them all. */
+    profile->open_shards = has_grown ? 1 : profile->open_shards;
     return WEIR_OK;
 }
 

@@ -142,8 +142,9 @@ struct delivery {
     uint64_t id;
     struct weir_consumer
         *consumer;            /* reconcile.c's; NULL: others deliver, or it could not be opened */
+    struct key_order *order;  /* running/order.h; set before `consumer` is opened, or NULL */
     uint32_t restarts;        /* cluster_controller_restarts() when that was opened */
-    _Atomic bool must_rejoin; /* it has stopped after such a restart */
+    _Atomic bool must_rejoin; /* it has stopped after such a restart, or now needs `order` */
     struct poller *poller;    /* instead, if its source is a queue */
     uint64_t retry_ms;        /* then, when to try again */
     uint64_t shards, shards_at_ms; /* of its stream, as of then; 0: not known */
@@ -259,9 +260,10 @@ struct lane {
     atomic_ullong updates; /* of `newest` */
     uint64_t waiting_ms;   /* steady: since when the present window is tried again; 0: it is not */
     uint64_t behind_records, behind_bytes, behind_ms, oldest_ms;
-    char trouble[TROUBLE_BYTES];        /* why the present window is tried again; "" */
-    char schema_trouble[TROUBLE_BYTES]; /* why the next record waits for its schema; "" */
-    uint64_t schema_waiting_ms;         /* steady: since when; 0: it does not */
+    char trouble[TROUBLE_BYTES]; /* why the present window is tried again; "" */
+    char schema_trouble
+        [TROUBLE_BYTES];        /* why the next record waits for its schema or its turn; "" */
+    uint64_t schema_waiting_ms; /* steady: since when; 0: it does not */
 };
 
 /* notify.c */

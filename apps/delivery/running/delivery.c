@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "apps/delivery/function/function.h"
+#include "apps/delivery/running/order.h"
 #include "apps/delivery/running/running.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
@@ -16,7 +17,8 @@ enum {
     OPEN_AGAIN_MS = 2000,
     SETTLE_MS = 20000, /* of the 30 s that a hand-over has */
     PREFETCH_BYTES = 8 * 1024 * 1024,
-    TELL_AGAIN_MS = 8000, /* the controllers forget it after 15 s */
+    ORDERED_THREADS = 4096, /* a callback that waits for another shard must not take its thread */
+    TELL_AGAIN_MS = 8000,   /* the controllers forget it after 15 s */
 };
 
 /* ---- callbacks ---- */
@@ -143,11 +145,23 @@ struct delivery *delivery_new(struct worker *worker, const char *name, uint64_t 
     return delivery;
 }
 
+bool delivery_lacks_order(struct delivery *delivery, const struct spec *spec)
+{
+    bool lacks = delivery->order == NULL && order_is_needed(delivery->worker, spec);
+    if (lacks) {
+        atomic_store(&delivery->must_rejoin, true);
+    }
+    return lacks;
+}
+
 void delivery_open(struct delivery *delivery, uint64_t now_ms)
 {
     static const enum weir_from from[] = {[SPEC_TRIM_HORIZON] = WEIR_TRIM_HORIZON,
                                           [SPEC_LATEST] = WEIR_LATEST,
                                           [SPEC_AT_TIMESTAMP] = WEIR_AT_TIMESTAMP};
+    if (delivery->consumer != NULL) {
+        (void)delivery_lacks_order(delivery, &delivery->plan->spec);
+    }
     if (delivery_is_open(delivery) || now_ms < delivery->retry_ms || delivery->plan == NULL) {
         return;
     }
@@ -161,18 +175,26 @@ void delivery_open(struct delivery *delivery, uint64_t now_ms)
         }
         return;
     }
+    if (delivery->order == NULL && order_is_needed(delivery->worker, spec) &&
+        (delivery->order = order_start(delivery, spec->source)) == NULL) {
+        delivery->retry_ms = now_ms + OPEN_AGAIN_MS;
+        delivery_block(delivery, "cannot start its threads");
+        return;
+    }
     char application[sizeof(SPEC_APPLICATION) + SPEC_NAME_BYTES];
     const char *streams[] = {spec->source};
     (void)snprintf(application, sizeof(application), SPEC_APPLICATION "%s", delivery->name);
-    const struct weir_consumer_options options = {.application = application,
-                                                  .worker = delivery->worker->process->name,
-                                                  .streams = streams,
-                                                  .stream_count = 1,
-                                                  .from = from[spec->from],
-                                                  .timestamp_ms = spec->from_ms,
-                                                  .push = true,
-                                                  .prefetch_bytes = PREFETCH_BYTES,
-                                                  .checkpoint_self = true};
+    const struct weir_consumer_options options = {
+        .application = application,
+        .worker = delivery->worker->process->name,
+        .streams = streams,
+        .stream_count = 1,
+        .from = from[spec->from],
+        .timestamp_ms = spec->from_ms,
+        .push = true,
+        .prefetch_bytes = PREFETCH_BYTES,
+        .checkpoint_self = true,
+        .threads = delivery->order != NULL ? ORDERED_THREADS : 0};
     const struct weir_processor processor = {.context = delivery,
                                              .initialised = on_initialised,
                                              .records = on_records,
@@ -211,6 +233,7 @@ static void *end(void *context)
 {
     struct delivery *delivery = context;
     weir_consumer_close(delivery->consumer);
+    order_stop(delivery->order);
     poller_close(delivery->poller);
     atomic_fetch_sub(&delivery->worker->deliveries, 1);
     plan_drop(delivery->plan);
@@ -249,7 +272,7 @@ static void add_lane(struct lane *lane, struct report *sum)
     sum->behind_ms = lane->behind_ms > sum->behind_ms ? lane->behind_ms : sum->behind_ms;
     if (lane->trouble[0] != '\0') {
         memcpy(sum->trouble, lane->trouble, sizeof(sum->trouble));
-    } else if (lane->schema_trouble[0] != '\0') {
+    } else if (lane->schema_trouble[0] != '\0' && sum->trouble[0] == '\0') {
         memcpy(sum->trouble, lane->schema_trouble, sizeof(sum->trouble));
     }
     (void)pthread_mutex_unlock(&lane->lock);

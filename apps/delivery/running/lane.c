@@ -9,7 +9,9 @@
 #include "apps/delivery/record/record.h"
 #include "apps/delivery/record/source.h"
 #include "apps/delivery/record/tombstone.h"
+#include "apps/delivery/running/order.h"
 #include "apps/delivery/running/running.h"
+#include "apps/delivery/running/scan.h"
 #include "apps/delivery/transfer/results.h"
 #include "apps/delivery/transfer/transfer.h"
 #include "base/cleanup.h"
@@ -24,6 +26,8 @@ enum {
     IDLE_CHECK_MS = 3600 * 1000,
     MEMORY_WAIT_MS = 20,
     SCHEMA_LOOK_MS = 20,
+    TURN_LOOK_MS = 200,
+    TURN_SHOWN_MS = 30000,  /* a longer wait for another shard is reported */
     PREFIX_STEP_MS = 60000, /* finer times in a prefix would keep a backlog from shrinking */
     MEMORY_SHARES = 4,      /* one window has at most so much of it */
 };
@@ -170,6 +174,12 @@ static bool carry_out(struct lane *lane, struct sink *sink, enum window_order or
     }
     const struct window window = lane->window;
     (void)pthread_mutex_unlock(&lane->lock);
+    if ((order == WINDOW_PREPARE || order == WINDOW_ADVANCE) && lane->sent_plan != NULL &&
+        delivery_lacks_order(lane->delivery, &lane->sent_plan->spec)) {
+        lane_input(lane, &(struct window_input){.type = WINDOW_LOST});
+        (void)pthread_mutex_lock(&lane->lock);
+        return false;
+    }
     bool done = order == WINDOW_DELIVER ? send_window(lane, sink, &window.sent)
                                         : store_until_done(lane, order, &window);
     if (done && order == WINDOW_FINISH) {
@@ -267,6 +277,9 @@ struct lane *lane_new(struct delivery *delivery, struct weir_lease *lease,
         plan_drop(plan);
         plan_drop(pending);
         return NULL;
+    }
+    if (delivery->order != NULL) {
+        order_forget(delivery->order);
     }
     lane->delivery = delivery;
     lane->lease = lease;
@@ -442,14 +455,46 @@ static bool wait_until_decoded(struct lane *lane, struct source_record *source,
     return false;
 }
 
+/* In a topic that has grown, waits until the earlier changes of the record's key are delivered. A window
+ * that was prepared has had its turn. Called with the lock, which is free meanwhile. False: the lease
+ * ends. */
+static bool wait_for_turn(struct lane *lane, struct window_mark at)
+{
+    struct key_order *order = lane->delivery->order;
+    uint32_t shard = weir_lease_shard_number(lane->lease);
+    if (order == NULL ||
+        (lane->window.open.again && window_mark_compare(at, lane->window.open.end) <= 0)) {
+        return true;
+    }
+    enum precedence_verdict verdict = order_judge(order, shard, at, 0, NULL);
+    uint64_t shown_ms = verdict == PRECEDENCE_FREE ? 0 : clock_steady_ms() + TURN_SHOWN_MS;
+    while (verdict != PRECEDENCE_FREE && !atomic_load(&lane->stop) &&
+           !is_lease_ending(lane->lease)) {
+        struct error why;
+        if (verdict == PRECEDENCE_WAITS && order_is_awaited(order, shard, lane->window.open.from)) {
+            (void)window_step(&lane->window, clock_steady_ms(),
+                              &(struct window_input){.type = WINDOW_CUT});
+        }
+        (void)pthread_cond_broadcast(&lane->news); /* what it has gathered may be due */
+        (void)pthread_mutex_unlock(&lane->lock);
+        verdict = order_judge(order, shard, at, TURN_LOOK_MS, &why);
+        (void)pthread_mutex_lock(&lane->lock);
+        if (verdict != PRECEDENCE_FREE && clock_steady_ms() >= shown_ms) {
+            note_schema_trouble(lane, why.text);
+        }
+    }
+    return verdict == PRECEDENCE_FREE;
+}
+
 /* False: the shard is somebody else's, or soon will be. */
 static bool take_record(struct lane *lane, const struct weir_read_record *record,
                         const struct weir_record_details *details, struct decoding *room)
 {
-    struct window_input input = {.type = WINDOW_RECORD,
-                                 .at = {record->position.offset + (record->aggregated ? 0 : 1),
-                                        record->aggregated ? record->sub_sequence + 1 : 0},
-                                 .bytes = record->data_size};
+    struct window_input input = {
+        .type = WINDOW_RECORD, .at = record_mark(record), .bytes = record->data_size};
+    if (!wait_for_turn(lane, input.at)) {
+        return false;
+    }
     wait_for_memory(lane);
     input.latest_ms = latest_ms_of(&lane->newest->spec, record->position.arrival_ms);
     if (lane->open_plan != NULL && lane->window.open.records > 0 &&

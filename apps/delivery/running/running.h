@@ -9,6 +9,9 @@
 struct delivery *delivery_new(struct worker *worker, const char *name, uint64_t id);
 /* Opens its consumer, unless that is open, or was tried just now. */
 void delivery_open(struct delivery *delivery, uint64_t now_ms);
+/* Whether it was opened without the order of keys (order.h), and needs that by now. It is then ended and
+ * opened again, so that the records of its open windows are read once more. Any thread but libweir's. */
+bool delivery_lacks_order(struct delivery *delivery, const struct spec *spec);
 /* Another version or run: open windows are cut. Takes `plan` over. */
 void delivery_update(struct delivery *delivery, struct plan *plan, uint32_t run);
 /* The longest time for which it, or one of its shards, has been trying the same again. */
