@@ -6,7 +6,7 @@
 #include "lib/aws/validate.h"
 #include "proto/schema/cluster_limits.h"
 
-enum { SHARDS_DEFAULT = 4, CREATION_MS = 1000 };
+enum { SHARDS_DEFAULT = 4 };
 
 static char *text_of(struct gateway_request *r, struct bytes text)
 {
@@ -81,26 +81,6 @@ size_t change_tag_keys(struct gateway_request *r, char ***out)
 
 /* ---- CreateStream, DeleteStream ---- */
 
-/* Creation takes a few milliseconds: a client that is told when it is over need not ask. */
-static void created(struct gateway_request *r)
-{
-    const struct route_stream *s =
-        route_stream_by_name(r->options->route, value_text(&r->arena, r->input, "StreamName"));
-    uint64_t now_ms = gateway_now_ms(r->gateway),
-             until_ms = r->deadline_ms - GATEWAY_REQUEST_MS + CREATION_MS;
-    if (s != NULL && s->state == WEIR__STREAM_STATE__STREAM_CREATING && now_ms < until_ms) {
-        gateway_wait(r, route_version(r->options->route) + 1, until_ms - now_ms, created);
-    } else {
-        answer_empty(r);
-    }
-}
-
-static void is_creating(struct gateway_request *r, const Weir__StreamReply *reply)
-{
-    (void)reply;
-    created(r);
-}
-
 /* What no account may have at all; what this one may have besides, the controllers judge. True:
  * answered. */
 static bool is_over_shard_limit(struct gateway_request *r, int64_t shards)
@@ -143,7 +123,7 @@ void handle_create_stream(struct gateway_request *r)
     c->warm_mibps = (uint32_t)value_int(r->input, "WarmThroughputMiBps", 0);
     c->spread = value_is(r->input, "RecordDistributionStrategy", "AUTO");
     c->n_tags = change_tags(r, &c->tags);
-    control_change(r, RPC_CREATE_STREAM, &c->base, is_creating);
+    control_change(r, RPC_CREATE_STREAM, &c->base, made);
 }
 
 void handle_delete_stream(struct gateway_request *r)

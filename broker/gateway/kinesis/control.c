@@ -2,6 +2,8 @@
  * image has the change, and what is not in our image is asked for before it is denied. */
 #include "broker/gateway/kinesis/internal.h"
 
+enum { SETTLE_MS = 1000 }; /* from the request's arrival */
+
 /* It stands in for r->state during the call. */
 struct control {
     void (*done)(struct gateway_request *r, const Weir__StreamReply *reply);
@@ -10,9 +12,34 @@ struct control {
     const char *limit_advice;
 };
 
+/* Whether the stream, or the consumer that the call is about, is on its way to ACTIVE or to its end. */
+static bool is_changing(const struct route *route, const Weir__StreamReply *reply)
+{
+    const struct route_stream *s =
+        reply->stream == NULL ? NULL : route_stream_by_name(route, reply->stream->name);
+    if (s == NULL || s->id != reply->stream->id) {
+        return false;
+    }
+    for (size_t i = 0; reply->consumer != NULL && i < s->attributes->n_consumers; i++) {
+        const Weir__Consumer *consumer = s->attributes->consumers[i];
+        if (consumer->created_s == reply->consumer->created_s) {
+            return consumer->state != WEIR__CONSUMER_STATE__CONSUMER_ACTIVE;
+        }
+    }
+    return s->state != WEIR__STREAM_STATE__STREAM_ACTIVE;
+}
+
+/* Most changes take a few milliseconds, and the SDKs' waiters sleep for ten seconds if their first
+ * look comes too early. So the response waits for the change, though not for long. */
 static void on_change_visible(struct gateway_request *r)
 {
     const struct control *control = r->state;
+    uint64_t now_ms = gateway_now_ms(r->gateway),
+             until_ms = r->deadline_ms - GATEWAY_REQUEST_MS + SETTLE_MS;
+    if (now_ms < until_ms && is_changing(r->options->route, control->reply)) {
+        gateway_wait(r, route_version(r->options->route) + 1, until_ms - now_ms, on_change_visible);
+        return;
+    }
     r->state = control->state;
     control->done(r, control->reply);
 }
