@@ -285,7 +285,7 @@ static enum weir_status list_applications(struct program *program, struct app_li
         return error->status;
     }
     struct figures figures;
-    figures_open(&figures, program);
+    figures_open(&figures, program, "weir_application_", "application");
     for (size_t i = 0; i < apps->app_count; i++) {
         const char *name = apps->apps[i].name;
         struct listed_app row = {.name = name,

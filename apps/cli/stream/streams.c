@@ -204,12 +204,11 @@ struct stream_size {
 static struct stream_size size_of(const struct figures *figures, const char *name)
 {
     struct stream_size size = {0};
-    size.known =
-        figures_find(figures, "weir_stream_bytes", "stream", name, &size.bytes) &&
-        figures_find(figures, "weir_stream_records", "stream", name, &size.records) &&
-        figures_find(figures, "weir_stream_written_seconds", "stream", name, &size.written_s);
+    size.known = figures_find(figures, "weir_stream_bytes", name, &size.bytes) &&
+                 figures_find(figures, "weir_stream_records", name, &size.records) &&
+                 figures_find(figures, "weir_stream_written_seconds", name, &size.written_s);
     size.is_upper_bound =
-        figures_find(figures, "weir_stream_upper_bound_shards", "stream", name, &(double){0});
+        figures_find(figures, "weir_stream_upper_bound_shards", name, &(double){0});
     return size;
 }
 
@@ -319,7 +318,7 @@ int run_stream_list(struct program *program, const char *const *words)
         return program_error(program, &error);
     }
     struct figures figures;
-    figures_open(&figures, program);
+    figures_open(&figures, program, "weir_stream_", "stream");
     int code = print_list(program, &figures, list);
     figures_close(&figures);
     weir_stream_list_free(list);
