@@ -63,6 +63,9 @@ static enum status compile(struct search_pattern *pattern, struct bytes text,
         return error_set(error, STATUS_INVALID, "the regular expression is invalid: %s",
                          (const char *)why);
     }
+    if (pattern->code != NULL && effort == SEARCH_THOROUGH) {
+        (void)pcre2_jit_compile(pattern->code, PCRE2_JIT_COMPLETE); /* else it is interpreted */
+    }
     (void)pcre2_set_heap_limit(pattern->context, HEAP_KIB);
     (void)pcre2_set_callout(pattern->context, on_step, pattern);
     if (pattern->has_posix && (options & PCRE2_UTF) == 0) {
@@ -156,6 +159,10 @@ static enum status find(struct record_search *search, struct bytes data)
     int code = pattern->code == NULL ? PCRE2_ERROR_NULL
                                      : pcre2_match(pattern->code, data.data, data.size, 0, 0,
                                                    pattern->data, pattern->context);
+    if (code == PCRE2_ERROR_JIT_STACKLIMIT) { /* the interpreter backtracks on the heap */
+        code = pcre2_match(pattern->code, data.data, data.size, 0, PCRE2_NO_JIT, pattern->data,
+                           pattern->context);
+    }
     return code >= 0                     ? STATUS_OK
            : code == PCRE2_ERROR_NOMATCH ? STATUS_NOT_FOUND
            : pattern->has_posix          ? find_by_posix(search, data)
