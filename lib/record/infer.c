@@ -67,6 +67,7 @@ void infer_leave_out(struct infer *infer, const char *name)
             strncasecmp((const char *)(*at)->name.data, name, strlen(name)) == 0) {
             *at = (*at)->next;
             infer->root.field_count--;
+            infer->root.by_name = (struct name_table){0};
             return;
         }
     }
@@ -162,6 +163,7 @@ static void leave_out_fields(struct inferred *values, const char *keys, const ch
         if (has_typed && !is_needed && inferred_is_empty(field)) {
             *at = field->next;
             values->field_count--;
+            values->by_name = (struct name_table){0};
         } else {
             leave_out_fields(field, "", is_needed ? partitions : "");
             at = &field->next;
@@ -213,9 +215,12 @@ static bool can_name_column(struct bytes name)
 static struct inferred *field_of(struct infer *infer, struct inferred *parent, unsigned depth,
                                  struct bytes name)
 {
-    struct inferred **link = &parent->fields;
-    while (*link != NULL &&
-           !(infer->is_for_paths ? bytes_equal : names_match)((*link)->name, name)) {
+    bool (*is_same)(struct bytes, struct bytes) = infer->is_for_paths ? bytes_equal : names_match;
+    struct inferred *likely = name_table_first(&parent->by_name, name), **link = &parent->fields;
+    if (likely != NULL && is_same(likely->name, name)) {
+        return likely;
+    }
+    while (*link != NULL && !is_same((*link)->name, name)) {
         link = &(*link)->next;
     }
     if (*link == NULL && can_name_column(name) &&
@@ -224,6 +229,9 @@ static struct inferred *field_of(struct infer *infer, struct inferred *parent, u
         if (*link != NULL) {
             (*link)->name = arena_copy(infer->arena, name);
             parent->field_count++;
+            if (!name_table_add(&parent->by_name, infer->arena, name, *link)) {
+                return NULL;
+            }
         }
     }
     return *link;

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "base/arena.h"
+#include "lib/record/name_table.h"
 
 /* What kinds of values a member has had. */
 enum seen {
@@ -31,6 +32,7 @@ struct inferred {
     struct inferred *element;
     struct inferred *fields, *next;
     size_t field_count;
+    struct name_table by_name; /* may lack fields after one was left out */
 };
 
 struct infer;

@@ -5,11 +5,13 @@
 
 #include "base/json_reader.h"
 #include "lib/record/csv.h"
+#include "lib/record/name_table.h"
 #include "lib/sql/record/nested.h"
 
 /* Members of an object that somebody wants, in the order in which records have them. */
 struct member {
     struct member *next;
+    struct name_table all; /* of the list; only its first member has it */
     struct bytes name;
     uint8_t *quoted; /* `"name":` as the last record had it; NULL: it is never guessed */
     bool any_case;

@@ -339,20 +339,6 @@ static bool take_guess(struct json_reader *json, const struct member *guess, str
     return is_there;
 }
 
-const struct member *json_find_member(const struct member *members, struct bytes name)
-{
-    const struct member *member = members;
-    while (member &&
-           (member->name.size != name.size ||
-            !(member->has_any_letters ? names_match : is_same_in_any_case)(member->name, name))) {
-        member = member->next;
-    }
-    if (member && member->any_case && member->quoted) {
-        memcpy(member->quoted + 1, name.data, name.size);
-    }
-    return member;
-}
-
 /* Of several members whose names differ only in case, the one with the very name counts. */
 static inline bool wants(const struct scan *scan, const struct member *member, struct bytes name)
 {

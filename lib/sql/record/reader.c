@@ -217,6 +217,25 @@ void plain_record(struct record_reader *reader, struct bytes record, const struc
     }
 }
 
+enum { WALKED_MEMBERS_MAX = 16 };
+
+const struct member *json_find_member(const struct member *members, struct bytes name)
+{
+    /* A short list is walked faster than a name is hashed. */
+    const struct member *member = members && members->all.count > WALKED_MEMBERS_MAX
+                                      ? name_table_first(&members->all, name)
+                                      : members;
+    while (member &&
+           (member->name.size != name.size ||
+            !(member->has_any_letters ? names_match : is_same_in_any_case)(member->name, name))) {
+        member = member->next;
+    }
+    if (member && member->any_case && member->quoted) {
+        memcpy(member->quoted + 1, name.data, name.size);
+    }
+    return member;
+}
+
 const struct record_column *record_missing_key(const struct record_reader *reader)
 {
     const struct record_column *missing = NULL;
@@ -253,7 +272,7 @@ static struct member *member_of(const struct path *path, struct member **end, st
                                 bool any_case)
 {
     struct arena *arena = path->arena;
-    struct member *alike = NULL;
+    struct member *alike = NULL, **first = end;
     bool has_any_letters = !path->is_strict && utf8_length(name) < (int64_t)name.size;
     for (; *end; end = &(*end)->next) {
         if (bytes_equal((*end)->name, name) && (*end)->any_case == any_case) {
@@ -281,7 +300,7 @@ static struct member *member_of(const struct path *path, struct member **end, st
         alike->quoted = NULL;
     }
     *end = member;
-    return member;
+    return name_table_add(&(*first)->all, arena, name, member) ? member : NULL;
 }
 
 /* The member that "$.a.b" names, made on the way. */

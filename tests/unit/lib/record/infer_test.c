@@ -76,3 +76,19 @@ TEST(numpys_numbers_are_doubles)
 {
     assert_inferred("{'x':1.500000000000000000e+00}{'x':1.000000000000000056e-01}", "x double");
 }
+
+TEST(each_of_many_fields_is_found_again_in_any_order_and_case)
+{
+    enum { FIELDS = 300 };
+    char text[FIELDS * 32], columns[FIELDS * 16];
+    size_t size = 0, written = 0;
+    for (size_t i = 0; i < FIELDS; i++) {
+        size += (size_t)snprintf(text + size, sizeof(text) - size, "{'f%zu':1}", i);
+        written += (size_t)snprintf(columns + written, sizeof(columns) - written, "%sf%zu double",
+                                    i == 0 ? "" : ", ", i);
+    }
+    for (size_t i = FIELDS; i-- > 0;) {
+        size += (size_t)snprintf(text + size, sizeof(text) - size, "{'F%zu':1e3}", i);
+    }
+    assert_inferred(text, columns);
+}
