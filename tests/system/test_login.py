@@ -39,6 +39,7 @@ class Desk:
         self.cluster, self.provider, self.role = cluster, provider, unique("role")
         self.claims, self.user_info = {"email": "ann@example.org", "groups": ["shop"]}, {}
         self.grants, self.refresh_tokens, self.device_answers, self.refreshes = {}, set(), [], 0
+        self.renewal_scopes, self.refuses_scopes, self.offline_refusal, self.padding = [], False, None, ""
         provider.respond = self.answer
         provider.register(cluster)
         admin.iam.create_role(RoleName=self.role, Path="/people/",
@@ -65,12 +66,17 @@ class Desk:
             self.refresh_tokens.remove(form["token"])
             return 200
         if request.path == "/device_authorization":
+            if self.offline_refusal == "invalid_scope" and "offline_access" in form["scope"]:
+                return 400, {"error": "invalid_scope"}
             self.grants["device"] = form
             return 200, {"device_code": "device", "user_code": "WXYZ", "verification_uri": f"{origin}/verify", "interval": 1, "expires_in": 600}
         return self.grant(form)
 
     def grant(self, form):
         if form["grant_type"] == "refresh_token":
+            self.renewal_scopes.append(form.get("scope"))
+            if self.refuses_scopes and "scope" in form:
+                return 400, {"error": "invalid_scope"}
             if form["refresh_token"] not in self.refresh_tokens:
                 return 400, {"error": "invalid_grant", "error_description": "Session not active"}
             self.refresh_tokens.remove(form["refresh_token"])
@@ -83,8 +89,10 @@ class Desk:
             challenge = base64.urlsafe_b64encode(hashlib.sha256(form["code_verifier"].encode()).digest()).decode().rstrip("=")
             if (asked["code_challenge"], asked.get("redirect_uri")) != (challenge, form.get("redirect_uri")):
                 return 400, {"error": "invalid_grant"}
-        tokens = {"id_token": self.provider.token(**{"nonce": asked.get("nonce")} | self.claims), "access_token": "opaque"}
-        if "offline_access" in asked["scope"]:
+            if self.offline_refusal and "offline_access" in asked["scope"]:
+                return 400, {"error": self.offline_refusal}
+        tokens = {"id_token": self.provider.token(**{"nonce": asked.get("nonce")} | self.claims), "access_token": "opaque", "more": self.padding}
+        if "offline_access" in asked["scope"] or self.offline_refusal:
             tokens["refresh_token"] = secrets.token_hex()
             self.refresh_tokens.add(tokens["refresh_token"])
         return 200, tokens
@@ -200,6 +208,32 @@ def test_an_expired_sign_in_says_what_to_do(desk):
     assert "no refresh token" in desk.sign_in("--scopes", "openid")
     desk.expire_in(-1)
     assert "expired: run 'weirctl login" in desk.refusal()
+
+
+def test_a_renewal_names_the_scopes_unless_the_provider_refuses_that(desk):
+    scopes = "openid offline_access groups"
+    desk.sign_in("--scopes", scopes)
+    for desk.refuses_scopes in False, True:
+        desk.expire_in(-1)
+        desk.run("weir", "get", "orders")
+    assert desk.renewal_scopes == [scopes, scopes, None]
+
+
+@pytest.mark.parametrize("refusal", ["invalid_scope", "not_allowed"])
+def test_a_provider_may_refuse_offline_access(desk, refusal):
+    desk.offline_refusal = refusal
+    said = desk.refusal("weirctl", "login", "--device", *desk.options, "--scopes", "openid offline_access")
+    assert refusal in said and ("--scopes" in said) == (refusal == "invalid_scope")
+    desk.run("weirctl", "login", "--device", *desk.options)
+    desk.expire_in(-1)
+    desk.run("weir", "get", "orders")
+    assert desk.renewal_scopes == ["openid profile email"]
+
+
+def test_a_large_reply_is_named(desk):
+    desk.padding = "x" * 300_000
+    result = desk.run("weirctl", "login", "--device", *desk.options, check=False)
+    assert result.returncode != 0 and "more than 256 KiB" in result.stderr
 
 
 def test_groups_may_be_only_in_user_info(desk):

@@ -120,7 +120,7 @@ static bool keeps_cluster(const struct program *program, struct login *login)
                       login->name);
 }
 
-static bool sign_in(const struct program *program, struct login *login)
+static bool get_tokens(const struct program *program, struct login *login)
 {
     uint8_t secret[FLOW_SECRET_BYTES];
     struct sso_flow flow;
@@ -129,10 +129,24 @@ static bool sign_in(const struct program *program, struct login *login)
     uint64_t until_ms =
         program->until_ms != 0 ? program->until_ms : clock_steady_ms() + PERSON_WAIT_MS;
     bool is_device = args_given(&program->args, "--device", 0) != NULL;
+    return (is_device ? device_sign_in : browser_sign_in)(login, &flow, until_ms);
+}
+
+static bool sign_in(const struct program *program, struct login *login)
+{
     login->value[LOGIN_REFRESH_TOKEN] = ""; /* it may be another person's */
-    if (!provider_find(login) ||
-        !(is_device ? device_sign_in : browser_sign_in)(login, &flow, until_ms) ||
-        !exchange_token(login)) {
+    bool has_tokens = provider_find(login) && get_tokens(program, login);
+    if (!has_tokens && provider_drop_offline_access(login)) {
+        (void)fprintf(stderr, "Trying again without the scope offline_access, because %s.\n",
+                      login->error.text);
+        has_tokens = get_tokens(program, login);
+    }
+    if (!has_tokens && strcmp(login->refusal, "invalid_scope") == 0) {
+        const struct error why = login->error;
+        return LOGIN_FAIL(login, why.status, "%.160s (--scopes chooses others than '%.60s')",
+                          why.text, provider_scopes(login));
+    }
+    if (!has_tokens || !exchange_token(login)) {
         return false;
     }
     AUTO(close_fd) int lock = login_lock();

@@ -180,8 +180,8 @@ bool browser_sign_in(struct login *login, const struct sso_flow *flow, uint64_t 
     }
     const char *code = query_text(login, &query, "code");
     if (code[0] == '\0') {
-        return LOGIN_FAIL(login, STATUS_DENIED, "the provider answers %s: %s",
-                          query_text(login, &query, "error"),
+        login->refusal = query_text(login, &query, "error");
+        return LOGIN_FAIL(login, STATUS_DENIED, "the provider answers %s: %s", login->refusal,
                           query_text(login, &query, "error_description"));
     }
     return provider_post(login, "token_endpoint",

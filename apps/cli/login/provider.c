@@ -5,6 +5,8 @@
 #include "base/url.h"
 #include "lib/oidc/jwt.h"
 
+#define DEFAULT_SCOPES "openid profile email"
+
 static bool is_https(const char *url)
 {
     return strncmp(url, OIDC_SCHEME, strlen(OIDC_SCHEME)) == 0;
@@ -53,8 +55,22 @@ const char *provider_scopes(struct login *login)
         return login->value[LOGIN_SCOPES];
     }
     return provider_lists(login, "scopes_supported", "offline_access")
-               ? "openid profile email offline_access"
-               : "openid profile email";
+               ? DEFAULT_SCOPES " offline_access"
+               : DEFAULT_SCOPES;
+}
+
+/* Keycloak lists offline_access for all. It answers invalid_scope if the client lacks that scope, and
+ * not_allowed if the person lacks that role. */
+bool provider_drop_offline_access(struct login *login)
+{
+    bool may_be_cause = login->value[LOGIN_SCOPES][0] == '\0' &&
+                        (strcmp(login->refusal, "invalid_scope") == 0 ||
+                         strcmp(login->refusal, "not_allowed") == 0) &&
+                        provider_lists(login, "scopes_supported", "offline_access");
+    if (may_be_cause) {
+        login->value[LOGIN_SCOPES] = DEFAULT_SCOPES;
+    }
+    return may_be_cause;
 }
 
 static const char *take_text(struct login *login, enum status status, struct buf *text)
@@ -115,6 +131,7 @@ bool provider_post(struct login *login, const char *endpoint, const char *form,
     }
     const char *code = login_member(login, out->reply, "error"),
                *description = login_member(login, out->reply, "error_description");
+    login->refusal = code;
     bool may_pass = out->status >= 500 || out->status == 429;
     return out->status == 200 || LOGIN_FAIL(login, may_pass ? STATUS_UNAVAILABLE : STATUS_DENIED,
                                             "the provider answers HTTP %ld%s%s%s%s", out->status,

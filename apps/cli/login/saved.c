@@ -67,7 +67,7 @@ bool login_is_in(const char *profile)
 
 void login_open(struct login *login, const char *name, const char *text)
 {
-    *login = (struct login){.name = name, .other_lines = ""};
+    *login = (struct login){.name = name, .other_lines = "", .refusal = ""};
     for (size_t i = 0; i < LOGIN_KEYS; i++) {
         login->value[i] = login_copy(login, text_file_value(text, "", login_keys[i]));
     }
@@ -118,16 +118,33 @@ static int64_t seconds_left(const char *text)
            (int64_t)(clock_unix_ms() / 1000);
 }
 
+static bool post_refresh(struct login *login, const char *scopes, struct https_request *out)
+{
+    return provider_post(login, "token_endpoint",
+                         PROVIDER_FORM(login, {"grant_type", "refresh_token"},
+                                       {"refresh_token", login->value[LOGIN_REFRESH_TOKEN]},
+                                       {"scope", scopes}),
+                         out);
+}
+
+/* Okta leaves the groups out unless the scopes are named again. A provider that has granted fewer
+ * refuses that, and without scopes it gives those that it has granted (RFC 6749, 6). */
+static bool ask_for_refresh(struct login *login, struct https_request *out)
+{
+    return post_refresh(login, provider_scopes(login), out) ||
+           ((strcmp(login->refusal, "invalid_scope") == 0 ||
+             strcmp(login->refusal, "invalid_request") == 0) &&
+            post_refresh(login, NULL, out));
+}
+
 static bool refresh(struct login *login)
 {
     struct https_request request;
-    const char *form = PROVIDER_FORM(login, {"grant_type", "refresh_token"},
-                                     {"refresh_token", login->value[LOGIN_REFRESH_TOKEN]});
     if (login->value[LOGIN_REFRESH_TOKEN][0] == '\0') {
         return LOGIN_FAIL(login, STATUS_DENIED, "there is no refresh token");
     }
     /* The new refresh token is saved at once, because the old one may be used up. */
-    return provider_find(login) && provider_post(login, "token_endpoint", form, &request) &&
+    return provider_find(login) && ask_for_refresh(login, &request) &&
            provider_take_tokens(login, request.reply, NULL) && login_save(login) &&
            exchange_token(login) && login_save(login);
 }

@@ -36,6 +36,7 @@ struct login {
     const char *access_token; /* if the ID token has no groups, and UserInfo may; else NULL */
     char session_name[SSO_NAME_BYTES];
     const char *arn; /* of the role's session */
+    const char *refusal; /* the provider's last error code, such as "invalid_scope"; or "" */
     struct error error;
 };
 
@@ -74,6 +75,9 @@ bool provider_find(struct login *login);
 /* The https URL that the discovery document has under this name; else "". */
 const char *provider_endpoint(struct login *login, const char *name);
 const char *provider_scopes(struct login *login);
+/* After a failed sign-in: whether the default scopes may be the cause. If so, the login goes without
+ * offline_access from now on. */
+bool provider_drop_offline_access(struct login *login);
 /* A form or query. */
 const char *provider_form(struct login *login, const struct sso_field *fields, size_t count);
 #define PROVIDER_FORM(login, ...)                                 \
