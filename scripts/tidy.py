@@ -114,7 +114,7 @@ LAYERS = {
                          "controller/state/db lib/usage lib/analytics lib/team lib/oidc lib/kafka_topic proto/route "
                          "controller/context controller/core/election controller/core controller/core/lag controller/core/lease "
                          "controller/core/moves controller/state controller/core/scaling controller/state/secret lib/delivery/spec lib/flow",
-    "controller/gateway/iam": "lib/oidc lib/access lib/aws lib/iam lib/iam/rights proto/schema",
+    "controller/gateway/iam": "lib/oidc lib/access lib/aws lib/iam lib/iam/rights proto/rpc proto/schema",
     "controller/gateway/kms": "lib/access lib/aws lib/iam/rights controller/state controller/state/secret",
     "controller/gateway": "lib/oidc lib/access lib/aws lib/iam lib/iam/rights proto/net proto/schema controller/active controller/context "
                           "controller/gateway/iam controller/gateway/kms controller/state/db controller/state/secret lib/delivery/spec",

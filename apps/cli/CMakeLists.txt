@@ -21,12 +21,12 @@ weir_library(client_program
             ${CMAKE_CURRENT_BINARY_DIR}/completion_scripts.c common/completion.c
             common/command.c common/complete.c common/former.c common/help.c common/commands.c
             stream/app_change.c stream/app_reset.c stream/reset_plan.c stream/group_plan.c stream/groups.c stream/apps.c stream/consumers.c stream/control.c stream/kafka.c stream/limits.c stream/settings.c stream/streams.c stream/trim.c
-            cluster/balance.c cluster/bundle.c cluster/certificates.c cluster/controllers.c cluster/events.c
+            cluster/balance.c cluster/bundle.c cluster/certificates.c cluster/replace_ca.c cluster/controllers.c cluster/events.c
             cluster/disks.c cluster/figures.c cluster/limits.c cluster/moves.c cluster/skip_damage.c cluster/teams.c
             cluster/operate.c cluster/processes.c cluster/top.c cluster/top_json.c cluster/upgrade_check.c cluster/way_back.c
             archive/change.c archive/recover.c archive/show.c archive/skip.c site/lost.c site/lost_topics.c site/drill.c site/start.c site/status.c site/switch.c console/console.c health/health.c health/acknowledge.c
             login/browser.c login/device.c login/exchange.c login/https.c login/provider.c login/saved.c profile/file.c iam/login.c
-            iam/endpoint.c iam/iam.c iam/iam_account.c iam/iam_audit.c iam/iam_import.c iam/iam_test.c iam/iam_words.c
+            iam/certificate.c iam/endpoint.c iam/iam.c iam/iam_account.c iam/iam_audit.c iam/iam_import.c iam/iam_test.c iam/iam_words.c
             iam/audit_events.c iam/iam_providers.c iam/iam_review.c iam/keyring.c iam/keys.c iam/team_policy.c
             data/bench.c data/bench_get.c data/bench_put.c data/child.c data/consume.c data/consume_exec.c data/get.c
             data/decoder.c data/pick.c data/print.c data/input.c data/file_input.c data/put.c data/range.c data/tail.c data/dev.c data/worker.c

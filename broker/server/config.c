@@ -44,7 +44,7 @@ static const struct config_key keys[] = {
     KEY("ca-file", CONFIG_STRING, ca_file, NULL, "CA certificate of the cluster (PEM)"),
     KEY("cert-file", CONFIG_STRING, cert_file, NULL, "this broker's certificate (PEM)"),
     KEY("key-file", CONFIG_STRING, key_file, NULL, "private key of the certificate (PEM)"),
-    KEY("certificate-check", CONFIG_DURATION, certificate_check_ms, "1m",
+    KEY("certificate-check", CONFIG_DURATION, certificate_check_ms, "2s",
         "how often to check certificate files for changes and reload them; 0ms: only on SIGHUP"),
     KEY("segment-bytes", CONFIG_BYTES, segment_bytes, "64MiB", "size of a segment file"),
     KEY("journal-file-bytes", CONFIG_BYTES, journal_file_bytes, "64MiB", "size of a journal file"),

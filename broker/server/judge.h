@@ -61,6 +61,8 @@ bool judge_shows(const struct session_call *call, const struct access_caller *by
 /* judge_identity.c. For struct session_keys: */
 void judge_note_refused(const struct judge *j, struct session *session,
                         const struct session_user *user, const char *refusal);
+bool judge_is_revoked(const struct judge *j, struct session *session,
+                      const struct certificate *certificate);
 bool judge_key_scope(const struct judge *judge, struct session_key_scope *out);
 NODISCARD enum status judge_find_key(const struct judge *judge, const struct session_user *user,
                                      const char *date, struct session_key *out);

@@ -7,6 +7,7 @@
 #include "broker/server/health.h"
 #include "broker/server/judge.h"
 #include "lib/access/native.h"
+#include "lib/iam/rights/revocation.h"
 #include "proto/route/image.h"
 #include "proto/schema/in_arena.h"
 #include "proto/schema/site_rules.h"
@@ -55,6 +56,22 @@ void judge_note_refused(const struct judge *j, struct session *session,
                                            .now_ms = health_cluster_ms(j->health)};
     rights_note_unverified(j->rights, request, "weir", bytes_of_string(user->access_key),
                            ACT_AS_REFUSED_CODE, bytes_of_string(refusal));
+}
+
+bool judge_is_revoked(const struct judge *j, struct session *session,
+                      const struct certificate *certificate)
+{
+    char source[NET_SOURCE_BYTES];
+    if (revocation_of_certificate(j->rights, certificate) == 0) {
+        return false;
+    }
+    session_source(session, source);
+    const struct rights_request request = {.account = route_settings(j->route)->account_id,
+                                           .region = route_settings(j->route)->region,
+                                           .source = source,
+                                           .now_ms = health_cluster_ms(j->health)};
+    revocation_note(j->rights, request, certificate);
+    return true;
 }
 
 struct viewer {

@@ -368,11 +368,16 @@ static void note_key(struct session *session, const struct session_user *user, c
     }
 }
 
+static bool is_revoked(struct session *session, const struct certificate *certificate)
+{
+    return judge_is_revoked(&loop_of(session)->judge, session, certificate);
+}
+
 /* ---- life ---- */
 
 enum status sessions_open(struct server_loop *l, struct error *error)
 {
-    static const struct session_keys keys = {key_scope, find_key, note_key};
+    static const struct session_keys keys = {key_scope, find_key, note_key, is_revoked};
     static const struct session_handlers handlers = {.keys = &keys,
                                                      .opened = on_opened,
                                                      .called = on_call,

@@ -57,8 +57,10 @@ static bool passes_fence(Weir__Site__Fence fence, const Weir__Command *command)
     case WEIR__COMMAND__KIND_KEY_ENABLE:
     case WEIR__COMMAND__KIND_KEY_DELETE:
         return fence == SITE_FENCE(BEHIND);
-    case WEIR__COMMAND__KIND_RIGHTS:
-        return fence == SITE_FENCE(BEHIND) || fence == SITE_FENCE(STANDBY);
+    case WEIR__COMMAND__KIND_RIGHTS: /* a drill and a replaced site show records to administrators */
+        return fence == SITE_FENCE(BEHIND) || fence == SITE_FENCE(STANDBY) ||
+               (fence != SITE_FENCE(SWITCHING) && command->rights->n_rows > 0 &&
+                command->rights->rows[0]->kind == WEIR__RIGHTS_ROW__KIND__CERTIFICATE);
     case WEIR__COMMAND__KIND_BOOTSTRAP: /* as these rights, what every new cluster gives itself */
     case WEIR__COMMAND__KIND_RING:
         return fence == SITE_FENCE(STANDBY);

@@ -19,6 +19,7 @@
 #include "lib/aws/tree.h"
 #include "lib/iam/rights/key_row.h"
 #include "lib/iam/rights/parameters.h"
+#include "lib/iam/rights/revocation.h"
 #include "proto/schema/service.pb-c.h"
 #include "proto/schema/site_rules.h"
 
@@ -123,7 +124,24 @@ static void native_note(struct session *session, const struct session_user *user
                            ACT_AS_REFUSED_CODE, bytes_of_string(refusal));
 }
 
-const struct session_keys controller_session_keys = {native_scope, native_key, native_note};
+static bool native_is_revoked(struct session *session, const struct certificate *certificate)
+{
+    struct controller *c = ((struct client *)session_data(session))->controller;
+    char source[NET_SOURCE_BYTES];
+    if (c->engine->closing || revocation_of_certificate(rights_now(c), certificate) == 0) {
+        return false;
+    }
+    session_source(session, source);
+    const struct rights_request request = {.account = watch_settings(c->watch)->account_id,
+                                           .region = watch_settings(c->watch)->region,
+                                           .source = source,
+                                           .now_ms = controller_clock_ms(c)};
+    revocation_note(c->engine->rights, request, certificate);
+    return true;
+}
+
+const struct session_keys controller_session_keys = {native_scope, native_key, native_note,
+                                                     native_is_revoked};
 
 static struct bytes bytes_of_binary(ProtobufCBinaryData data)
 {

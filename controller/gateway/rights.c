@@ -15,6 +15,7 @@
 #include "controller/state/db/indexes.h"
 #include "controller/state/secret/secret.h"
 #include "lib/aws/xml.h"
+#include "proto/schema/command_version.h"
 
 #define NAMESPACE "https://iam.amazonaws.com/doc/2010-05-08/"
 
@@ -364,6 +365,37 @@ static struct under_way *under_way_new(struct controller *c, const struct rights
     return u;
 }
 
+static size_t find_connected(void *cluster, struct arena *arena, struct certificate **out)
+{
+    const struct controller *c = cluster;
+    size_t count = 1;
+    LIST_FOR_EACH (node, &c->clients) {
+        count++;
+    }
+    *out = arena_take(arena, count * sizeof(**out));
+    if (*out == NULL) {
+        return 0;
+    }
+    count = net_tls_certificate(c->options.tls, *out);
+    LIST_FOR_EACH (node, &c->clients) {
+        const struct certificate *one =
+            session_certificate(CONTAINER_OF(node, struct client, node)->session);
+        if (one != NULL) {
+            (*out)[count++] = *one;
+        }
+    }
+    return count;
+}
+
+static bool has_server(void *cluster, const char *name)
+{
+    const struct controller *c = cluster;
+    uint32_t id = (uint32_t)strtoul(name + strcspn(name, "123456789"), NULL, 10);
+    const struct db_broker *broker = watch_broker(c->watch, id);
+    return name[0] == 'b' ? broker != NULL && broker->mode != DB_BROKER_REMOVED
+                          : watch_controller(c->watch, id) != NULL;
+}
+
 static void run(struct controller *c, const struct rights_ask *ask, struct iam_call *call)
 {
     if (call->answer.is_json) {
@@ -372,6 +404,12 @@ static void run(struct controller *c, const struct rights_ask *ask, struct iam_c
     iam_operate(call, ask->operation);
     if (call->http != 0) {
         refuse(ask->call, ask->id, call->http, call->code, call->text);
+        return;
+    }
+    char why[GATE_TEXT_BYTES];
+    if (call->row_count > 0 && call->rows[0]->revocation != NULL &&
+        command_is_held_back(c, COMMAND_VERSION_9, why)) {
+        refuse(ask->call, ask->id, 409, "UnsupportedOperation", why);
         return;
     }
     if (call->row_count > 0 && c->engine->is_changing_rights) {
@@ -460,8 +498,13 @@ void rights_ask(struct controller *c, const struct rights_ask *ask)
                             .key_count = list.count,
                             .each_stored = stored_grants_each,
                             .cluster = c,
+                            .find_connected = find_connected,
+                            .has_server = has_server,
                             .answer = {.is_json = ask->id == NULL}};
     add_explained(c, ask, &call);
+    if (ask->call->caller.role == RPC_ROLE_ADMIN && ask->call->session != NULL) {
+        call.certificate = session_certificate(ask->call->session);
+    }
     call.by.id = ask->id;
     call.by.account = settings->account_id;
     call.by.region = settings->region;

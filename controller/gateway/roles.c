@@ -7,17 +7,19 @@
 #include "controller/state/secret/secret.h"
 #include "lib/aws/api_time.h"
 #include "lib/aws/role_token.h"
+#include "lib/oidc/flow.h"
 
 enum {
     /* Clients send it with each request. The keys of later services come on top, so that a session
      * policy which fits once fits in every release. */
     MESSAGE_MAX = 3 * 1024,
+    PERSON_MAX = JWT_SUBJECT_MAX + SSO_NAME_BYTES + 32, /* RoleSession.person and signed_in_ms */
     SERVICE_KEYS_MAX = (SIGNING_SERVICES - SIGNING_FIRST_SERVICES) *
                            (ROLE_SERVICE_KEYS_SEALED_BYTES + 7 /* tags and lengths */) +
                        SIGNING_NAMES_BYTES,
     AROUND_MS = 15 * 60 * 1000, /* how far clients' clocks may be off */
 };
-_Static_assert(MESSAGE_MAX + SERVICE_KEYS_MAX <= ROLE_TOKEN_MESSAGE_MAX,
+_Static_assert(MESSAGE_MAX + SERVICE_KEYS_MAX + PERSON_MAX <= ROLE_TOKEN_MESSAGE_MAX,
                "with so many services a session token is too long for released brokers");
 
 #define SIGNING "signing sessions of roles"
@@ -221,7 +223,8 @@ static enum status seal_keys(const struct controller *c, Weir__RoleSession *sess
 static size_t counted_size(const Weir__RoleSession *session)
 {
     Weir__RoleSession counted = *session;
-    counted.n_service_keys = 0;
+    counted.n_service_keys = counted.n_person = 0;
+    counted.signed_in_ms = 0;
     return weir__role_session__get_packed_size(&counted);
 }
 

@@ -12,6 +12,7 @@
 
 #include "base/cleanup.h"
 #include "base/trace.h"
+#include "controller/context/rights.h"
 #include "controller/raft/backup.h"
 #include "controller/rpc/internal.h"
 #include "controller/rpc/site_files.h"
@@ -28,7 +29,9 @@ struct site_check {
     struct arena arena;
     Weir__SiteStart *start; /* with its target's body; NULL: it is only a proof */
     char part[PATH_MAX];
-    uint32_t closed; /* secrets that the cluster key does not open */
+    uint32_t closed;                /* secrets that the cluster key does not open */
+    Weir__RightsRow **certificates; /* the primary's rows; in the arena */
+    size_t certificate_count;
     struct error error;
 };
 
@@ -51,6 +54,23 @@ static const uint8_t *stage_try_secret(const struct db_secret *secret, void *con
     return NULL;
 }
 
+/* The first pass counts them. */
+static void stage_keep_certificate(const Weir__RightsRow *row, void *context)
+{
+    struct site_check *check = context;
+    if (row->kind != WEIR__RIGHTS_ROW__KIND__CERTIFICATE || row->gone) {
+        return;
+    }
+    if (check->certificates != NULL) {
+        uint8_t *packed = arena_take_bytes(&check->arena, weir__rights_row__get_packed_size(row));
+        check->certificates[check->certificate_count] =
+            packed == NULL ? NULL
+                           : weir__rights_row__unpack(IN_ARENA(&check->arena),
+                                                      weir__rights_row__pack(row, packed), packed);
+    }
+    check->certificate_count++;
+}
+
 static enum status stage_open_copy(struct site_check *check, const char *path)
 {
     struct db *db = NULL;
@@ -59,6 +79,11 @@ static enum status stage_open_copy(struct site_check *check, const char *path)
         return status;
     }
     db_secrets_each(db, stage_try_secret, check);
+    db_rights_each(db, 0, stage_keep_certificate, check);
+    check->certificates =
+        arena_take(&check->arena, (check->certificate_count + 1) * sizeof(Weir__RightsRow *));
+    check->certificate_count = 0;
+    db_rights_each(db, 0, stage_keep_certificate, check);
     check->error = *db_error(db);
     db_close(db);
     return check->error.status != STATUS_OK || check->closed == 0
@@ -148,6 +173,27 @@ static void stage_check_free(struct site_check *check)
     free(check);
 }
 
+/* A standby accepts the primary's certificates, so it takes over the primary's revocations. If this
+ * command fails, the next proof proposes it again. */
+static void stage_take_revocations(struct controller *c, const struct site_check *check)
+{
+    enum { ROWS_AT_ONCE = 1000 };
+    const struct rights *rights = rights_now(c);
+    Weir__CmdRights change = WEIR__CMD_RIGHTS__INIT;
+    change.version = rights_version(rights);
+    change.rows = check->certificates;
+    for (size_t i = 0; i < check->certificate_count && change.n_rows < ROWS_AT_ONCE; i++) {
+        Weir__RightsRow *row = check->certificates[i];
+        const Weir__RightsRow *own = rights_find(rights, row->kind, row->name);
+        if (own == NULL || own->revoked_ms < row->revoked_ms) {
+            change.rows[change.n_rows++] = row;
+        }
+    }
+    if (change.n_rows > 0) {
+        command_of_ours(c, &COMMAND(RIGHTS, rights, &change), 1);
+    }
+}
+
 static void stage_check_done(uv_work_t *work, int code)
 {
     (void)code;
@@ -161,6 +207,9 @@ static void stage_check_done(uv_work_t *work, int code)
         reply.release = (char *)(uintptr_t)&WEIR_SOFTWARE[strlen("weir ")];
         c->node->site.staged_id = check->start != NULL ? check->start->id : c->node->site.staged_id;
         reply_message(check->call, &reply.base);
+        if (c->active && check->start == NULL && !check->arena.failed) {
+            stage_take_revocations(c, check);
+        }
     }
     stage_check_free(check);
     site_stage_look(c);

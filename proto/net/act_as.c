@@ -9,7 +9,6 @@
 #include "proto/schema/identity.pb-c.h"
 
 enum {
-    CHECK_MS = 500,         /* for a new version of the keys */
     LOOKUP_MS = 10 * 1000,  /* for expiry, which changes no version */
     REVOKED_MS = 60 * 1000, /* so long a revoked session stays open, to say why calls fail */
 };
@@ -151,25 +150,13 @@ static void look_up_again(struct session *session, uint64_t now_ms)
     }
 }
 
-static void on_check(struct net_timer *timer)
+void act_as_check(struct session *session)
 {
-    struct session *session = CONTAINER_OF(timer, struct session, deadline);
     struct acting *acting = &session->acting;
     uint64_t now_ms = net_now_ms(session->options.loop), version = acting->scope.version;
     if (session->options.handlers->keys->scope(session, &acting->scope) &&
         (acting->scope.version != version || now_ms >= acting->looked_ms + LOOKUP_MS)) {
         look_up_again(session, now_ms);
-    }
-    act_as_schedule_check(session);
-}
-
-void act_as_schedule_check(struct session *session)
-{
-    struct net_loop *loop = session->options.loop;
-    if (session->acting.user != NULL && session->state == SESSION_OPEN &&
-        net_timer_start(loop, &session->deadline, net_now_ms(loop) + CHECK_MS, on_check) !=
-            STATUS_OK) {
-        session_close(session, STATUS_NO_MEMORY, "out of memory for a timer");
     }
 }
 

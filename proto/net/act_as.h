@@ -6,6 +6,7 @@
  * or expired, calls that wait for data end, and all new ones are denied. */
 #pragma once
 
+#include "base/certificate.h"
 #include "base/credentials.h"
 #include "proto/net/net.h"
 
@@ -78,7 +79,12 @@ struct session_key {
     char principal[SESSION_PRINCIPAL_BYTES];
 };
 
-/* How a server finds signing keys. Also called before `opened`, with the listener's data. */
+/* The peer's, once the session is open, and as long as it exists. NULL: it has shown none. */
+const struct certificate *session_certificate(const struct session *session);
+/* Our own, of new connections. Any thread. False: there is none, or no memory. */
+NODISCARD bool net_tls_certificate(struct net_tls *tls, struct certificate *out);
+
+/* How a server finds signing keys and revocations. Also called before `opened`, with the listener's data. */
 struct session_keys {
     /* False: the server does not know its cluster's settings yet. */
     bool (*scope)(struct session *session, struct session_key_scope *out);
@@ -88,4 +94,6 @@ struct session_keys {
     /* A key was presented, or is still used by an open session: then this is repeated every few
      * seconds. `refusal` is NULL if it is accepted. May be NULL. */
     void (*note)(struct session *session, const struct session_user *user, const char *refusal);
+    /* Asked at the HELLO, before each call, and twice a second. May be NULL. */
+    bool (*is_revoked)(struct session *session, const struct certificate *certificate);
 };

@@ -88,6 +88,7 @@ int conn_bio_write(BIO *bio, const char *data, int size)
 static bool make_ssl(struct conn *conn)
 {
     TLS_GUARD;
+    conn->reloads = conn->tls->reloads;
     conn->ssl = tls_new_ssl(conn->tls);
     BIO *bio = BIO_new(conn->tls->bio);
     if (conn->ssl == NULL || bio == NULL) {

@@ -65,7 +65,8 @@ struct conn {
     uint64_t waits_since_ms, waited_ms;
 
     SSL *ssl;
-    struct bytes in; /* ciphertext of the current read that OpenSSL has not seen */
+    uint32_t reloads; /* of `tls`, when its CAs last verified the peer */
+    struct bytes in;  /* ciphertext of the current read that OpenSSL has not seen */
     struct chunk *rx;
     size_t rx_wanted;
     bool is_in_record;             /* part of a TLS record has arrived */

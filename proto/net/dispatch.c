@@ -206,6 +206,9 @@ static void on_call(struct session *session, const struct frame *frame)
 {
     struct net_loop *loop = session->options.loop;
     const struct frame_header *h = &frame->h;
+    if (!peer_may_call(session, h)) {
+        return;
+    }
     if (session->acting.revoked_ms != 0) {
         session_put_error(session, h->call, h->method, STATUS_DENIED, NULL, session_revoked_text);
         return;

@@ -33,6 +33,9 @@ static enum status check_certificate(struct session *session, struct error *erro
     struct rpc_identity peer;
     struct error why;
     enum status status = tls_identity_of(certificate, &peer, &why);
+    if (status == STATUS_OK) {
+        status = tls_describe(certificate, &peer, &session->certificate, &why);
+    }
     X509_free(certificate);
     if (status != STATUS_OK) {
         return error_set(error, STATUS_WRONG_IDENTITY, "%s", why.text);
@@ -201,7 +204,7 @@ void session_opened(struct session *session)
     if (!session->options.is_guest) { /* a guest's ends by the deadline of its opening */
         net_timer_stop(session->options.loop, &session->deadline);
     }
-    act_as_schedule_check(session);
+    peer_schedule_check(session);
     if (session_peer(session)->role == RPC_ROLE_BROKER &&
         net_tls_identity(session->options.tls)->role == RPC_ROLE_BROKER) {
         conn_keep_buffers(&session->conn);
@@ -298,6 +301,9 @@ static enum status verify_hello(struct session *session, struct bytes body, stru
     enum status status = has_certificate ? check_certificate(session, why) : STATUS_OK;
     if (status != STATUS_OK) {
         return status;
+    }
+    if (peer_admit(session, why) != STATUS_OK) {
+        return why->status;
     }
     if (rpc_method_check(RPC_HELLO, RPC_CALL, session->peer.role,
                          net_tls_identity(session->options.tls)->role) != STATUS_OK) {

@@ -121,7 +121,7 @@ int64_t net_tls_end_s(const struct net_tls *tls, const char **out_file);
 
 /* Reads the files again, for the connections that are opened from now on. They must be good, name
  * the same identity, and the certificate must be signed by the authority. INVALID with a sentence:
- * what was read before goes on counting. */
+ * what was read before goes on counting. Sessions end whose peer's CA is no longer among them. */
 NODISCARD enum status net_tls_reload(struct net_tls *tls, struct error *error);
 /* Whether a file is another one than when it was last read, or tried to be. */
 bool net_tls_is_changed(const struct net_tls *tls);

@@ -42,6 +42,8 @@ struct session {
     struct session_options options;
     enum session_state state;
     struct rpc_identity peer;
+    struct certificate certificate; /* the peer's */
+    bool came_revoked;              /* that was revoked before its HELLO */
     struct acting acting;
     char software[SOFTWARE_BYTES];   /* of its HELLO */
     uint32_t protocol;               /* both speak it */
@@ -51,7 +53,7 @@ struct session {
     uint32_t want_id;
     bool has_signed;           /* a dialler has sent ACT_AS ... */
     uint32_t renewals;         /* ... when net_tls_renewals() was this */
-    struct net_timer deadline; /* of the opening, of checking its key, of lingering */
+    struct net_timer deadline; /* of the opening, of checking its peer, of lingering */
     struct error why;
 
     struct rpc_calls calls;          /* of session_request */
@@ -154,8 +156,16 @@ void act_as_send(struct session *session, const char *region, const char *date);
 bool act_as_close_outdated(struct session *session);
 NODISCARD enum status act_as_expect(struct session *session, struct error *error);
 void session_on_act_as(struct session *session, const struct frame_header *h, struct bytes body);
-/* Starts `deadline`, if the session is open and has a user. */
-void act_as_schedule_check(struct session *session);
+/* Looks its user's key up again, if keys have changed or it is time. */
+void act_as_check(struct session *session);
+
+/* peer_check.c */
+/* At its HELLO. DENIED: its certificate is revoked. */
+NODISCARD enum status peer_admit(struct session *session, struct error *error);
+/* False: the call is denied, or the session is closing. */
+bool peer_may_call(struct session *session, const struct frame_header *call);
+/* Starts `deadline`, if the session is open. */
+void peer_schedule_check(struct session *session);
 
 /* hello.c */
 void session_established(struct conn *conn);

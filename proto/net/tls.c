@@ -76,6 +76,42 @@ enum status tls_identity_of(X509 *certificate, struct rpc_identity *out, struct 
     return STATUS_OK;
 }
 
+static uint64_t unix_ms_of(const ASN1_TIME *time)
+{
+    struct tm parts = {0};
+    time_t seconds = ASN1_TIME_to_tm(time, &parts) == 1 ? timegm(&parts) : 0;
+    return seconds > 0 ? (uint64_t)seconds * 1000 : 0;
+}
+
+enum status tls_describe(const X509 *certificate, const struct rpc_identity *identity,
+                         struct certificate *out, struct error *error)
+{
+    BIGNUM *number = ASN1_INTEGER_to_BN(X509_get0_serialNumber(certificate), NULL);
+    char *serial = number == NULL ? NULL : BN_bn2hex(number);
+    BN_free(number);
+    if (serial == NULL) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    *out = (struct certificate){.role = rpc_role_name(identity->role),
+                                .from_ms = unix_ms_of(X509_get0_notBefore(certificate)),
+                                .until_ms = unix_ms_of(X509_get0_notAfter(certificate))};
+    memcpy(out->name, identity->name, sizeof(out->name));
+    (void)snprintf(out->serial, sizeof(out->serial), "%s", serial);
+    OPENSSL_free(serial);
+    return STATUS_OK;
+}
+
+bool net_tls_certificate(struct net_tls *tls, struct certificate *out)
+{
+    TLS_GUARD;
+    SSL *ssl = tls_new_ssl(tls);
+    const X509 *own = ssl == NULL ? NULL : SSL_get_certificate(ssl);
+    bool is_there =
+        own != NULL && tls_describe(own, &tls->identity, out, &(struct error){0}) == STATUS_OK;
+    SSL_free(ssl);
+    return is_there;
+}
+
 /* ---- OpenSSL on our buffers ---- */
 
 static long bio_ctrl(BIO *bio, int command, long number, void *pointer)

@@ -23,6 +23,7 @@ struct tls_credentials {
 struct net_tls {
     struct lock lock;             /* for `ctx`, which a reload replaces while other loops use it */
     SSL_CTX *ctx;                 /* of new connections; those that are open keep theirs */
+    _Atomic uint32_t reloads;     /* rises after `ctx` was replaced */
     _Atomic int64_t end_s;        /* of its certificate, in Unix time; 0: it has none */
     BIO_METHOD *bio;              /* of conn_bio_new() in conn.c */
     struct rpc_identity identity; /* a user without a name if there is no certificate */
@@ -40,6 +41,10 @@ enum { TLS_REASON_BYTES = 160 };
 /* What a certificate says: its one SAN URI of our form. INVALID with a sentence. */
 NODISCARD enum status tls_identity_of(X509 *certificate, struct rpc_identity *out,
                                       struct error *error);
+
+/* `identity` is what tls_identity_of() has found. NO_MEMORY. */
+NODISCARD enum status tls_describe(const X509 *certificate, const struct rpc_identity *identity,
+                                   struct certificate *out, struct error *error);
 
 /* For a new connection, on any thread. NULL when out of memory. */
 SSL *tls_new_ssl(struct net_tls *tls);

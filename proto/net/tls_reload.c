@@ -142,6 +142,7 @@ enum status net_tls_reload(struct net_tls *tls, struct error *error)
         lock_acquire(&tls->lock);
         tls->ctx = new->ctx;
         lock_release(&tls->lock);
+        tls->reloads++;
         new->ctx = old;
         tls->end_s = new->end_s;
         memcpy(tls->stamp, new->stamp, sizeof(tls->stamp));

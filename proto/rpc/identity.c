@@ -50,7 +50,7 @@ enum status rpc_cluster_id_parse(const char *text, uint8_t out[CLUSTER_ID_BYTES]
     return uuid_read(text, strnlen(text, CLUSTER_ID_TEXT_BYTES), out) ? STATUS_OK : STATUS_INVALID;
 }
 
-static bool is_name(const char *name)
+bool rpc_name_is_good(const char *name)
 {
     size_t size = strnlen(name, NODE_NAME_BYTES);
     return size > 0 && size < NODE_NAME_BYTES &&
@@ -78,6 +78,12 @@ static bool parse_id(const char *name, const char *role, uint32_t *out)
     return true;
 }
 
+bool rpc_name_is_of_server(const char *name)
+{
+    uint32_t id;
+    return parse_id(name, "broker", &id) || parse_id(name, "controller", &id);
+}
+
 enum status rpc_identity_parse(const char *uri, struct rpc_identity *out)
 {
     struct rpc_identity identity = {0};
@@ -103,7 +109,7 @@ enum status rpc_identity_parse(const char *uri, struct rpc_identity *out)
     memcpy(part, at, size);
     part[size] = '\0';
     at += size + 1;
-    if (rpc_role_parse(part, &identity.role) != STATUS_OK || !is_name(at)) {
+    if (rpc_role_parse(part, &identity.role) != STATUS_OK || !rpc_name_is_good(at)) {
         return STATUS_INVALID;
     }
     bool is_numbered = identity.role == RPC_ROLE_CONTROLLER || identity.role == RPC_ROLE_BROKER;

@@ -71,6 +71,11 @@ struct rpc_identity {
  * 36 characters. INVALID: not of that form. boot is 0. */
 NODISCARD enum status rpc_identity_parse(const char *uri, struct rpc_identity *out);
 
+#define RPC_NAME_RULE "A certificate's name has 1 to 63 letters, digits, '.', '_' and '-'"
+bool rpc_name_is_good(const char *name);
+/* "broker-3" or "controller-3". */
+bool rpc_name_is_of_server(const char *name);
+
 enum { CLUSTER_ID_TEXT_BYTES = 37 };
 void rpc_cluster_id_format(const uint8_t id[CLUSTER_ID_BYTES], char out[CLUSTER_ID_TEXT_BYTES]);
 NODISCARD enum status rpc_cluster_id_parse(const char *text, uint8_t out[CLUSTER_ID_BYTES]);

@@ -171,6 +171,7 @@ static inline bool audit_matches_caller(const Weir__AuditQuery *query, struct by
     const struct bytes arn = audit_text(head, "\"arn\":\"");
     bool is_closed = arn.size > 0 && arn.data + arn.size < head.data + head.size;
     return (query->caller[0] == '\0' ||
+            (query->caller[0] == '"' && audit_find(head, query->caller) != NULL) || /* a member */
             (is_closed && audit_find(bytes_of(arn.data, arn.size + 1), query->caller) != NULL)) &&
            (query->access_key[0] == '\0' ||
             audit_text_is(head, "\"accessKeyId\":\"", query->access_key) ||

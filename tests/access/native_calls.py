@@ -289,6 +289,8 @@ def identities():
     yield change("iam_DeleteUser user", "weirctl iam delete {user}", "DELETE /identities/{user}", lookups="iam:List* iam:Get*")
     yield change("iam_UpdateUser user", "weirctl iam certificates {user} on")
     yield change("iam_UpdateRole role", "weirctl iam revoke-sessions {role}")
+    yield change("iam_RevokeSessions", "weirctl iam revoke-sessions person/{user}", changes=None, is_released=False)
+    yield look("iam_ListCertificates", "weirctl certificate list", is_released=False)
     yield change("iam_UpdateOpenIDConnectProviderKeys provider", "weirctl iam provider update {provider.url} --keys {key_set}", is_released=False)
     yield change("iam_CreateOpenIDConnectProvider new_provider; iam_UpdateOpenIDConnectProviderKeys new_provider",
                  "weirctl iam provider create {new_provider.url} --audience weir --keys {key_set}", is_released=False)

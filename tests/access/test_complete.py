@@ -12,6 +12,7 @@ pytestmark = pytest.mark.main
 
 UNREACHED_NEEDS = {
     "* SOURCE STREAM_QUEUE": "no client creates a delivery from a queue over a stream",
+    "iam_Re*Certificate *": "they also need an admin certificate, which tests/system/test_revocation.py shows",
     "kinesisanalytics_*InputProcessingConfiguration * STREAM": "these operations are always rejected",
     "kinesisanalytics_*ReferenceDataSource * STREAM": "the API cannot add a reference table",
     "sts_AssumeRoleWithWebIdentity *": "no user's policy counts, which test_effects.py shows",

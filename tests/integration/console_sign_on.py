@@ -3,9 +3,13 @@
 
 usage: console_sign_on.py --bin DIR [--main] [--only TEXT]"""
 import base64
+import contextlib
 import functools
 import hashlib
+import importlib
+import json
 import pathlib
+import re
 import secrets
 import sys
 import time
@@ -14,8 +18,10 @@ import urllib.parse
 from cluster import arguments_of, expect, run_all, wait_for
 from console_client import Browser, console, console_cluster, console_command, same
 from harness.oidc import AUDIENCE as CLIENT, DISCOVERY, Provider
+from harness.running import Running
 from iam import World
 from kinesis_api import with_boto3
+from markdown import section
 
 SECRET = "a secret+with/signs"
 ROLES = "ops=admin, data team=reader, ops=reader, guests=admin"  # admin does not trust guests
@@ -223,10 +229,69 @@ def wrong_settings_are_named(site):
             has_message(Browser(process.url)("POST /sso", 409), says)
 
 
+def a_person_leaves(site):
+    """Types the manual's section. Ann and Bob each have every kind of access, and only hers ends."""
+    cluster, folder = site.cluster, pathlib.Path(site.cluster.dir)
+    cluster.create("cards", 1)
+    cluster.run("weir", "put", "cards", stdin="hello\n")
+    site.iam.create_role(RoleName="further", AssumeRolePolicyDocument=json.dumps({"Version": "2012-10-17", "Statement": {
+        "Effect": "Allow", "Action": "sts:AssumeRole", "Principal": {"AWS": "*"}}}))
+    cluster.run("weirctl", "iam", "attach", "role/further", "AdministratorAccess")
+    bare = {name: value for name, value in cluster.env.items() if not re.search("_KEY|_CERT|SESSION_TOKEN", name)}
+
+    def sts(env):
+        return importlib.import_module("boto3").client(
+            "sts", endpoint_url=cluster.env["AWS_ENDPOINT_URL"], verify=cluster.env["WEIR_CA"], region_name="us-east-1",
+            **{name.lower(): env.get(name) for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN")})
+
+    def env_of(reply):
+        given = reply["Credentials"]
+        return bare | {"AWS_ACCESS_KEY_ID": given["AccessKeyId"], "AWS_SECRET_ACCESS_KEY": given["SecretAccessKey"],
+                       "AWS_SESSION_TOKEN": given["SessionToken"]}
+
+    def access_of(name, process):
+        cluster.run("weirctl", "certificate", "issue", name, "--role", "admin", "--ca-dir", f"{folder}/certs", "--out", f"{folder}/{name}")
+        made = cluster.run("weirctl", "key", "create", name, "--policy", "AdministratorAccess", "--export").stdout
+        key = bare | dict(re.findall(r"(AWS_\w*ACCESS_KEY\w*)='?([^'\s]+)", made))
+        token = site.provider.token(sub=f"id-{name}", email=f"{name}@example.com", groups=["ops"])
+        (folder / name / "token").write_text(token)
+        roles = {role: {"RoleArn": site.iam.get_role(RoleName=role)["Role"]["Arn"], "RoleSessionName": "any"} for role in ("admin", "further")}
+        session = env_of(sts(key).assume_role_with_web_identity(**roles["admin"], WebIdentityToken=token))
+        browsers = [site.person(process, name, email=f"{name}@example.com", groups=["ops"]), Browser(process.url)]
+        browsers[1].sign_in(access_key_id=key["AWS_ACCESS_KEY_ID"], secret_access_key=key["AWS_SECRET_ACCESS_KEY"])
+        return browsers, {
+            "certificate": bare | {"WEIR_CERT": f"{folder}/{name}/{name}.crt", "WEIR_KEY": f"{folder}/{name}/{name}.key"},
+            "key": key, "temporary credentials": env_of(sts(key).get_session_token()),
+            "role of the key": env_of(sts(key).assume_role(**roles["further"])),
+            "role of the token": session, "role chain": env_of(sts(session).assume_role(**roles["further"])),
+            "token": bare | {"AWS_WEB_IDENTITY_TOKEN_FILE": f"{folder}/{name}/token", "AWS_ROLE_ARN": roles["admin"]["RoleArn"]}}
+
+    def working(ways):
+        return [way for way, env in ways.items() if "hello" in cluster.run("weir", "get", "cards", env=env, check=False).stdout]
+
+    with console(cluster, *site.options()) as process, contextlib.ExitStack() as stack:
+        (her_browsers, hers), (his_browsers, his) = access_of("ann", process), access_of("bob", process)
+        cluster.run("weirctl", "key", "create", "anns-other", env=hers["certificate"])
+        readers = {way: stack.enter_context(Running(env, "weir", "get", "cards", "--follow")) for way, env in hers.items()}
+        for reader in readers.values():
+            reader.await_lines("hello")
+        revoke, audit = section("docs/operating/single-sign-on.md", "When a person leaves")
+        cluster.run("bash", "-ec", revoke.text)
+        wait_for("her readers end", 30, lambda: all(reader.poll() is not None for reader in readers.values()))
+        same((working(hers), working(his)), ([], list(his)), "the access that remains")
+        for browser in her_browsers:
+            for path in "streams/cards/records", "cluster":
+                wait_for(f"the console refuses {path}", 30, lambda b=browser, p=path: b.raw("GET", f"/api/v1/{p}")[0] in (401, 403, 404))
+        for browser in his_browsers:
+            browser.until(lambda reply: reply["records"], "GET /streams/:stream/records", stream="cards")
+            browser("GET /cluster")
+        wait_for("the audit log has her changes", 20, lambda: "user/anns-other" in cluster.run("bash", "-ec", audit.text).stdout)
+
+
 def main():
     cases = (groups_choose_the_role, a_code_serves_only_its_own_sign_in, groups_may_be_only_in_user_info, the_audit_log_has_refused_people,
              clients_of_every_kind, a_session_lasts_as_long_as_its_role_allows,
-             the_longest_idle_person_makes_room, an_outage_ends_no_session, wrong_settings_are_named)
+             the_longest_idle_person_makes_room, an_outage_ends_no_session, wrong_settings_are_named, a_person_leaves)
     arguments = arguments_of(__doc__, "--only", main=cases[:2])
     with_boto3()
     with console_cluster(arguments.bin, controllers=1) as cluster, Provider(pathlib.Path(cluster.dir)) as provider:

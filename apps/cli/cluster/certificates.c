@@ -11,7 +11,8 @@
 #include <arpa/inet.h>
 
 #include "apps/cli/cluster/machines.h"
-#include "apps/cli/cluster/make_certificate.h"
+#include "apps/cli/cluster/path.h"
+#include "apps/cli/cluster/replace_ca.h"
 #include "apps/cli/common/values.h"
 #include "base/cleanup.h"
 #include "base/hex.h"
@@ -20,8 +21,6 @@
 #include "lib/archive/site_name.h"
 
 enum {
-    DAYS = 397,
-    PATH_BYTES = 1024,
     TEXT_BYTES = 4096,
     CONTROLLER_PORT = 7301,
     AWS_PORT = 7443,
@@ -51,7 +50,8 @@ struct job {
     char *cluster_keys;           /* the text of the file */
     char controllers[TEXT_BYTES]; /* "1=a:7301,2=b:7301" */
     uint64_t days;
-    struct authority *authority;
+    enum ca_step ca_step;
+    struct authority *authority; /* NULL: nothing is issued, since the CA's key may be lost */
     struct json json; /* for --json; its array "issued" is open while the files are made */
     struct error error;
 };
@@ -68,23 +68,6 @@ static enum status make_directory(struct job *job, const char *name, char out[PA
         return error_set(&job->error, STATUS_IO, "%s: %s", out, strerror(errno));
     }
     return STATUS_OK;
-}
-
-struct path {
-    char text[PATH_BYTES + HOST_BYTES + 64];
-};
-
-static struct path path_of(const char *dir, const char *name)
-{
-    struct path path;
-    (void)snprintf(path.text, sizeof(path.text), "%.*s/%.*s", PATH_BYTES, dir, HOST_BYTES + 32,
-                   name);
-    return path;
-}
-
-static bool exists(const char *dir, const char *name)
-{
-    return access(path_of(dir, name).text, F_OK) == 0;
 }
 
 static enum status write_file(struct job *job, const char *dir, const char *name, const char *text)
@@ -125,15 +108,17 @@ static enum status write_settings(struct job *job, const char *dir, const char *
 /* Another CA or ID would lock out every machine that gets its certificates. */
 static enum status check_authority(struct job *job)
 {
-    static const char *const needed[] = {"authority/ca.key", "authority/cluster"};
+    static const char *const needed[] = {"authority/cluster", "authority/ca.key"};
+    size_t count = job->ca_step == CA_ADD ? 1 : 2;
     job->is_in_use = job->machines.count > 0 || exists(job->out, "client/ca.crt");
-    for (size_t i = 0;
-         (job->is_in_use || job->site != NULL) && i < sizeof(needed) / sizeof(needed[0]); i++) {
+    for (size_t i = 0; (job->is_in_use || job->site != NULL) && i < count; i++) {
         if (!exists(job->root, needed[i])) {
             return error_set(
                 &job->error, STATUS_INVALID, "%s/%s is missing: %s", job->root, needed[i],
                 job->site != NULL ? "--site needs the directory of the first site as --out"
-                                  : "put it back, or use another --out for a new cluster");
+                : i == 1
+                    ? "put it back, replace the CA with --replace-ca add, or use another --out for a new cluster"
+                    : "put it back, or use another --out for a new cluster");
         }
     }
     return STATUS_OK;
@@ -181,7 +166,9 @@ static enum status issue(struct job *job, const char *dir, const char *role, con
     const struct certificate_wish wish = {
         .name = name, .alternatives = names, .days = (uint32_t)job->days};
     bool made = false;
-    enum status status = authority_issue(job->authority, dir, &wish, &made, &job->error);
+    enum status status = job->authority == NULL
+                             ? STATUS_OK
+                             : authority_issue(job->authority, dir, &wish, &made, &job->error);
     if (status == STATUS_OK && made) {
         char path[2 * PATH_BYTES];
         (void)snprintf(path, sizeof(path), "%s/%s.crt", dir, name);
@@ -196,7 +183,7 @@ static enum status issue(struct job *job, const char *dir, const char *role, con
 static enum status copy_authority(struct job *job, const char *dir)
 {
     AUTO(text_file_free)
-    char *text = text_file_read(path_of(job->root, "authority/ca.crt").text, &job->error);
+    char *text = ca_read_trusted(path_of(job->root, "authority").text, &job->error);
     return text == NULL ? STATUS_IO : write_file(job, dir, "ca.crt", text);
 }
 
@@ -415,7 +402,10 @@ static enum status take_out(struct job *job)
         return error_set(&job->error, STATUS_INVALID, "--out: the path is too long");
     }
     memcpy(job->root, job->out, sizeof(job->root));
-    return STATUS_OK;
+    const char *step = values_text(&(struct values){.program = job->program}, "--replace-ca");
+    return step == NULL ? STATUS_OK
+                        : ca_take_step(path_of(job->root, "authority").text, step, &job->ca_step,
+                                       &job->error);
 }
 
 /* A further site has its own machines in sites/NAME, and shares all else with the first one. */
@@ -443,10 +433,11 @@ static enum status take_site(struct job *job)
 static enum status make_all(struct job *job, const char *hosts)
 {
     char dir[PATH_BYTES];
-    job->days = DAYS;
+    job->days = VALIDITY_DAYS;
     enum status status = take_out(job);
     if (status == STATUS_OK && job->program->days != NULL) {
-        status = args_days(job->program->days, "--days", 1, 3650, &job->days, &job->error);
+        status =
+            args_days(job->program->days, "--days", 1, VALIDITY_DAYS_MAX, &job->days, &job->error);
     }
     status = status == STATUS_OK ? take_site(job) : status;
     status = status == STATUS_OK ? machines_load(&job->machines, job->out, &job->error) : status;
@@ -458,6 +449,10 @@ static enum status make_all(struct job *job, const char *hosts)
     if (status == STATUS_OK) {
         status = make_directory(job, "", dir);
     }
+    if (status == STATUS_OK && job->ca_step != CA_STAYS &&
+        (!job->is_in_use || job->machines.are_renumbered)) {
+        status = error_set(&job->error, STATUS_INVALID, "--replace-ca needs the cluster's hosts");
+    }
     if (status == STATUS_OK) {
         status = make_directory(job, "authority", dir);
     }
@@ -465,8 +460,8 @@ static enum status make_all(struct job *job, const char *hosts)
         status = take_cluster(job, path_of(job->root, "authority").text);
     }
     if (status == STATUS_OK) {
-        status = authority_open(path_of(job->root, "authority").text, job->cluster, &job->authority,
-                                &job->error);
+        status = ca_open(path_of(job->root, "authority").text, job->cluster, job->ca_step,
+                         &job->authority, &job->error);
     }
     if (status == STATUS_OK && !job->is_in_use) {
         /* After an interruption, the remaining hosts would count as additions, and get no controller. */
@@ -550,6 +545,7 @@ static void print_steps(const struct job *job)
             "The steps below are for empty machines.\n");
     } else if (job->is_in_use) {
         print_copies(job);
+        (void)fputs(ca_advice(job->ca_step), stdout);
         return;
     }
     (void)printf(

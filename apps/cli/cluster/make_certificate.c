@@ -227,7 +227,7 @@ enum status authority_issue(const struct authority *authority, const char *dir,
                             const struct certificate_wish *wish, bool *out_made,
                             struct error *error)
 {
-    if (is_good(authority, dir, wish)) {
+    if (wish->approve == NULL && is_good(authority, dir, wish)) {
         *out_made = false;
         return STATUS_OK;
     }
@@ -243,6 +243,8 @@ enum status authority_issue(const struct authority *authority, const char *dir,
         X509_sign(made, authority->key, EVP_sha256()) == 0) {
         return error_set(error, STATUS_INVALID, "cannot create a certificate for %s", wish->name);
     }
-    *out_made = true;
-    return write_pair(dir, wish->name, made, key, error);
+    enum status status =
+        wish->approve == NULL ? STATUS_OK : wish->approve(made, wish->context, error);
+    *out_made = status == STATUS_OK;
+    return status == STATUS_OK ? write_pair(dir, wish->name, made, key, error) : status;
 }

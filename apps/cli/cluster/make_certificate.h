@@ -3,7 +3,11 @@
 
 #include <stdint.h>
 
+#include <openssl/types.h>
+
 #include "base/status.h"
+
+enum { VALIDITY_DAYS = 397, VALIDITY_DAYS_MAX = 3650 };
 
 struct authority;
 
@@ -18,6 +22,9 @@ struct certificate_wish {
     const char
         *alternatives; /* as OpenSSL writes them: "URI:spiffe://…,DNS:broker-1,IP:10.0.0.1" */
     uint32_t days;
+    /* Sees the certificate before it is written, and can prevent that. With it, one is always made. */
+    enum status (*approve)(X509 *certificate, void *context, struct error *error);
+    void *context;
 };
 
 /* Writes DIR/NAME.crt and DIR/NAME.key, which only their owner may read. One that is there and holds

@@ -49,6 +49,7 @@ static void read_line(struct arena *arena, struct events *events, struct bytes l
         .statement = text_of(ours, "statement"),
         .line = line,
         .key = text_of(node_get(root, "userIdentity"), "accessKeyId"),
+        .certificate = text_of(node_get(root, "userIdentity"), "certificate"),
         .source = text_of(root, "sourceIPAddress"),
         .error = text_of(root, "errorCode"),
         .subject = text_of(node_get(root, "userIdentity"), "subject"),

@@ -8,8 +8,9 @@
 /* A line of a log. */
 struct event {
     struct bytes time, arn, action, resource, why, statement, line, key, source, error;
-    struct bytes subject; /* of a web identity token */
-    struct bytes changed; /* the second resource, for a permission on "*"; else `resource` */
+    struct bytes certificate; /* its owner */
+    struct bytes subject;     /* of a web identity token */
+    struct bytes changed;     /* the second resource, for a permission on "*"; else `resource` */
     uint64_t count;
 };
 

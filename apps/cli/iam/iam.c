@@ -224,9 +224,15 @@ int run_iam_revoke_sessions(struct program *program, const char *const *words)
     struct arena arena = {0};
     struct form_text form = {0};
     const struct node *root;
-    form_add(&form, "Action", "UpdateRole");
-    form_add(&form, "RoleName", iam_who(words[0]).name);
-    form_add(&form, "RevokeSessions", "true");
+    static const char person[] = "person/";
+    if (strncmp(words[0], person, strlen(person)) == 0) {
+        form_add(&form, "Action", "RevokeSessions");
+        form_add(&form, "Person", words[0] + strlen(person));
+    } else {
+        form_add(&form, "Action", "UpdateRole");
+        form_add(&form, "RoleName", iam_who(words[0]).name);
+        form_add(&form, "RevokeSessions", "true");
+    }
     int code = iam_ask(program, &form, &arena, &root);
     arena_release(&arena);
     return code;

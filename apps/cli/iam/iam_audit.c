@@ -64,7 +64,8 @@ static void merge(struct events *events)
     events->count = count;
 }
 
-#define TEXT(bytes) (int)(bytes).size, (const char *)(bytes).data
+#define CERTIFICATE_PREFIX "certificate/"
+#define TEXT(bytes)        (int)(bytes).size, (const char *)(bytes).data
 
 /* "user/ann" of an ARN: what follows its account. */
 static struct bytes last_part(struct bytes arn)
@@ -120,11 +121,14 @@ static void print_denied(const struct event *event)
     }
 }
 
-/* What the ARNs of that user, group of certificates, role or "role/NAME/SESSION" have in them. */
+/* What the ARNs of that user, group of certificates, role or "role/NAME/SESSION" have in them. An
+ * administrator's ARN is the root's, so "certificate/NAME" is looked for in its own member. */
 static void write_about(const char *name, char out[ABOUT_BYTES])
 {
     struct who who = iam_who(name);
-    if (who.kind[0] == 'G') {
+    if (strncmp(name, CERTIFICATE_PREFIX, strlen(CERTIFICATE_PREFIX)) == 0) {
+        (void)snprintf(out, ABOUT_BYTES, "\"certificate\":\"%.129s\"", strchr(name, '/') + 1);
+    } else if (who.kind[0] == 'G') {
         (void)snprintf(out, ABOUT_BYTES, ":certificate/");
     } else if (who.kind[0] == 'R') {
         (void)snprintf(out, ABOUT_BYTES, ":assumed-role/%.129s%s", who.name,
@@ -141,9 +145,10 @@ static void explain_bare_name(const struct program *program, const char *name,
     if (code == EXIT_CODE_OK && events->count == 0 && name != NULL && strchr(name, '/') == NULL &&
         iam_who(name).kind[0] == 'U') {
         (void)fflush(stdout);
-        (void)fprintf(stderr,
-                      "%s: %s was taken for a user. Others are role/NAME and role/NAME/SESSION\n",
-                      program->name, name);
+        (void)fprintf(
+            stderr,
+            "%s: %s was taken for a user. Others are role/NAME, role/NAME/SESSION and certificate/NAME\n",
+            program->name, name);
     }
 }
 
@@ -196,8 +201,12 @@ static void add_audit_row(struct table *table, const struct event *event)
         table_add(table, TABLE_PLAIN, "%.*s",
                   TEXT(event->arn.size > 0 ? last_part(event->arn) : bytes_of_string("-")));
     }
-    table_add(table, TABLE_PLAIN, "%.*s",
-              TEXT(event->key.size > 0 ? event->key : bytes_of_string("-")));
+    if (event->certificate.size > 0) {
+        table_add(table, TABLE_PLAIN, CERTIFICATE_PREFIX "%.*s", TEXT(event->certificate));
+    } else {
+        table_add(table, TABLE_PLAIN, "%.*s",
+                  TEXT(event->key.size > 0 ? event->key : bytes_of_string("-")));
+    }
     table_add(table, TABLE_PLAIN, "%.*s", TEXT(event->source));
     table_add(table, TABLE_PLAIN, "%.*s", TEXT(event->action));
     table_add(table, TABLE_PLAIN, "%.*s", TEXT(last_part(event->changed)));

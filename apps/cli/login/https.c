@@ -84,9 +84,10 @@ bool https_ask(struct login *login, struct https_request *request)
     (void)libcurl.get(curl, CURLINFO_RESPONSE_CODE, &request->status);
     libcurl.cleanup(curl);
     if (code == CURLE_WRITE_ERROR) {
-        return LOGIN_FAIL(login, STATUS_TOO_LARGE,
-                          "the provider's reply from %.90s has more than %d KiB, which is the limit",
-                          request->url, HTTPS_REPLY_MAX / 1024);
+        return LOGIN_FAIL(
+            login, STATUS_TOO_LARGE,
+            "the provider's reply from %.90s has more than %d KiB, which is the limit",
+            request->url, HTTPS_REPLY_MAX / 1024);
     }
     if (code != CURLE_OK) {
         return LOGIN_FAIL(

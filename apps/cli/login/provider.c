@@ -54,9 +54,9 @@ const char *provider_scopes(struct login *login)
     if (login->value[LOGIN_SCOPES][0] != '\0') {
         return login->value[LOGIN_SCOPES];
     }
-    return provider_lists(login, "scopes_supported", "offline_access")
-               ? DEFAULT_SCOPES " offline_access"
-               : DEFAULT_SCOPES;
+    return provider_lists(login, "scopes_supported", "offline_access") ? DEFAULT_SCOPES
+               " offline_access"
+                                                                       : DEFAULT_SCOPES;
 }
 
 /* Keycloak lists offline_access for all. It answers invalid_scope if the client lacks that scope, and

@@ -35,7 +35,7 @@ struct login {
     const char *id_token;
     const char *access_token; /* if the ID token has no groups, and UserInfo may; else NULL */
     char session_name[SSO_NAME_BYTES];
-    const char *arn; /* of the role's session */
+    const char *arn;     /* of the role's session */
     const char *refusal; /* the provider's last error code, such as "invalid_scope"; or "" */
     struct error error;
 };

@@ -7,6 +7,7 @@
 #include "base/minmax.h"
 #include "controller/gateway/iam/internal.h"
 #include "lib/iam/github.h"
+#include "lib/iam/rights/revocation.h"
 #include "lib/oidc/flow.h"
 
 enum {
@@ -307,6 +308,42 @@ static bool may_tag(struct iam_call *call, const Weir__RightsRow *role, Weir__Ro
     return session->n_tags == 0 || may(call, ACCESS_sts_TagSession, role, session, token);
 }
 
+/* Who is behind the session. Its name does not tell, since the caller chooses that. False: refused. */
+static bool name_person(struct iam_call *call, const struct iam_web_token *token,
+                        Weir__RoleSession *out)
+{
+    const struct rights_caller *caller = &call->by.caller;
+    char *name = arena_take(call->arena, SSO_NAME_BYTES);
+    out->person = arena_take(call->arena, (caller->person_count + 2) * sizeof(char *));
+    if (call->arena->failed) {
+        return false;
+    }
+    bool is_chained = caller->kind == RIGHTS_SESSION;
+    out->signed_in_ms = is_chained ? caller->signed_in_ms : call->by.now_ms;
+    for (; out->n_person < caller->person_count; out->n_person++) {
+        out->person[out->n_person] = caller->person[out->n_person];
+    }
+    if (out->n_person == 0) {
+        out->person[out->n_person++] =
+            (char *)(uintptr_t)(is_chained ? caller->session : caller->name);
+    }
+    uint64_t issued_ms = 0;
+    if (token != NULL) {
+        sso_session_name(token->jwt.claims, name);
+        out->person[out->n_person++] = name;
+        if (jwt_time(token->jwt.claims, "iat", &issued_ms) && issued_ms < out->signed_in_ms) {
+            out->signed_in_ms = issued_ms > 0 ? issued_ms : 1;
+        }
+    }
+    const struct rights_caller session = {.session = out->name,
+                                          .person = out->person,
+                                          .person_count = out->n_person,
+                                          .signed_in_ms = out->signed_in_ms};
+    return !revocation_ends_session(call->rights, &session) ||
+           refuse(call, 403, "AccessDenied",
+                  "The sessions of this person were revoked after they signed in: sign in again.");
+}
+
 static void assume(struct iam_call *call, const struct iam_web_token *token, Weir__RoleSession *out)
 {
     enum access_rule rule =
@@ -318,7 +355,7 @@ static void assume(struct iam_call *call, const struct iam_web_token *token, Wei
     }
     if (!may(call, rule, role, out, token) || role == NULL || !may_tag(call, role, out, token) ||
         (out->source[0] != '\0' && !may(call, ACCESS_sts_SetSourceIdentity, role, out, token)) ||
-        !read_seconds(call, role, &seconds)) {
+        !read_seconds(call, role, &seconds) || !name_person(call, token, out)) {
         return;
     }
     out->role = role->name;

@@ -3,6 +3,7 @@
  * Pure. */
 #pragma once
 
+#include "base/certificate.h"
 #include "controller/gateway/iam/answer.h"
 #include "lib/aws/protocol.h"
 #include "lib/iam/rights/rights.h"
@@ -46,6 +47,10 @@ struct iam_call {
     size_t key_count;
     void (*each_stored)(void *cluster, iam_stored_fn *visit, void *context); /* for CheckPolicies */
     void *cluster;
+    const struct certificate *certificate; /* the caller's, if it is an administrator's; or NULL */
+    /* The controller's own certificate and those of its connections, in the arena. Some repeat. */
+    size_t (*find_connected)(void *cluster, struct arena *arena, struct certificate **out);
+    bool (*has_server)(void *cluster, const char *name); /* "broker-4" that is not removed */
     /* The stream that `weirctl iam explain` asks about; NULL: none. */
     const Weir__StreamAttributes *stream;
     const Weir__QueueRow *queue; /* the same of a queue */

@@ -45,7 +45,7 @@ static bool check_choice(struct iam_call *call, struct bytes name, struct bytes 
         {"EntityFilter Filter", entities},
         {"AssignmentStatus", "Assigned Unassigned Any"},
         {"Kind PolicySourceKind", "User Group Role"},
-        {"OnlyAttached SetAsDefault AllUsers Certificates RevokeSessions", "true false"},
+        {"OnlyAttached SetAsDefault AllUsers Certificates RevokeSessions Force", "true false"},
     };
     for (size_t i = 0; i < sizeof(choices) / sizeof(choices[0]); i++) {
         if (value.size > 0 && is_among(name, choices[i][0]) && !is_among(value, choices[i][1])) {

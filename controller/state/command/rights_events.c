@@ -147,6 +147,20 @@ static void record_settings(const struct change *c)
     }
 }
 
+static void record_revocation(struct db *db, const Weir__RightsRow *row)
+{
+    int owner = (int)strcspn(row->name, "/");
+    if (row->kind == WEIR__RIGHTS_ROW__KIND__PERSON) {
+        db_event(db, DB_TOPIC_RIGHTS, "", "the role sessions of %.128s were revoked", row->name);
+    } else if (row->revocation->role[0] == '\0') {
+        db_event(db, DB_TOPIC_RIGHTS, "", "all certificates of %.64s were revoked", row->name);
+    } else {
+        db_event(db, DB_TOPIC_RIGHTS, "", "the %.16s certificate %.64s of %.*s was %s",
+                 row->revocation->role, short_name(row->name), owner, row->name,
+                 row->revoked_ms != 0 ? "revoked" : "issued");
+    }
+}
+
 void rights_record_events(struct db *db, const Weir__RightsRow *row)
 {
     static const char *const kinds[] = {
@@ -162,6 +176,9 @@ void rights_record_events(struct db *db, const Weir__RightsRow *row)
     if (row->kind == WEIR__RIGHTS_ROW__KIND__SETTING) {
         db_event(db, DB_TOPIC_RIGHTS, "", "%.128s was turned %s", row->name,
                  row->gone ? "off" : "on");
+    }
+    if (row->revocation != NULL) {
+        record_revocation(db, row);
     }
     if ((size_t)row->kind >= sizeof(kinds) / sizeof(kinds[0]) || kinds[row->kind] == NULL) {
         return;

@@ -25,6 +25,7 @@ static const struct since {
     {&weir__rights_row__descriptor, 2701 /* certificate_names */, 9},
     {&weir__cmd_rights__descriptor, 2700 /* certificate_names */, 9},
     {&weir__kafka_link__descriptor, 2550 /* shares_epoch */, 9},
+    {&weir__rights_row__descriptor, 2750 /* revocation */, 9},
     {&weir__stream_attributes__descriptor, 2800 /* hides_sizes */, 9},
 };
 

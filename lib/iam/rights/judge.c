@@ -8,6 +8,7 @@
 #include "lib/iam/rights/journal.h"
 #include "lib/iam/rights/private.h"
 #include "lib/iam/rights/resource.h"
+#include "lib/iam/rights/revocation.h"
 
 /* ---- documents of resources and sessions ---- */
 
@@ -437,7 +438,9 @@ static struct iam_decision decide(struct rights *rights, const struct rights_req
         if (a.holder == NULL) {
             return denied(IAM_MISSING);
         }
-        if (caller->issued_ms != 0 && caller->issued_ms < a.holder->row->revoked_ms) {
+        if ((caller->issued_ms != 0 && caller->issued_ms < a.holder->row->revoked_ms) ||
+            (caller->kind == RIGHTS_SESSION && caller->issued_ms != 0 &&
+             revocation_ends_session(rights, caller))) {
             return denied(IAM_EXPLICIT);
         }
     }

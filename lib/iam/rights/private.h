@@ -45,7 +45,7 @@ struct remembered {
     char name[REMEMBERED_NAME_BYTES], resource[REMEMBERED_BYTES];
 };
 
-enum { KINDS = 10 }; /* of rows; the first is none */
+enum { KINDS = 12 }; /* of rows; the first is none */
 
 struct rights {
     struct holders of[KINDS];

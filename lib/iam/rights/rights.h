@@ -87,6 +87,9 @@ struct rights_caller {
     size_t transitive_count;
     /* Of a web identity, and of the session that it was given; NULL or empty: neither. */
     const char *provider, *subject;
+    char *const *person; /* of a session: the names of whoever began its role chain */
+    size_t person_count;
+    uint64_t signed_in_ms; /* when they did */
 };
 
 /* Who has signed a request: as the check of the signature calls them, and by what session token;

@@ -43,6 +43,9 @@ bool rights_signer(const char *principal, struct bytes token, struct arena *aren
             .transitive_count = session->n_transitive,
             .provider = session->provider,
             .subject = session->subject,
+            .person = session->person,
+            .person_count = session->n_person,
+            .signed_in_ms = session->signed_in_ms != 0 ? session->signed_in_ms : session->issued_ms,
         };
     }
     return session != NULL;
