@@ -43,6 +43,13 @@ static bool uri_of(const GENERAL_NAME *name, struct bytes *out)
     return true;
 }
 
+static uint64_t unix_ms_of(const ASN1_TIME *time)
+{
+    struct tm parts = {0};
+    time_t seconds = ASN1_TIME_to_tm(time, &parts) == 1 ? timegm(&parts) : 0;
+    return seconds > 0 ? (uint64_t)seconds * 1000 : 0;
+}
+
 enum status tls_identity_of(X509 *certificate, struct rpc_identity *out, struct error *error)
 {
     enum { URI_BYTES = 256 };
@@ -69,18 +76,8 @@ enum status tls_identity_of(X509 *certificate, struct rpc_identity *out, struct 
                                      : text,
                          uris > 1 ? " of them" : "");
     }
-    struct tm date;
-    time_t issued =
-        ASN1_TIME_to_tm(X509_get0_notBefore(certificate), &date) == 1 ? timegm(&date) : 0;
-    out->issued_ms = issued > 0 ? (uint64_t)issued * 1000 : 0;
+    out->issued_ms = unix_ms_of(X509_get0_notBefore(certificate));
     return STATUS_OK;
-}
-
-static uint64_t unix_ms_of(const ASN1_TIME *time)
-{
-    struct tm parts = {0};
-    time_t seconds = ASN1_TIME_to_tm(time, &parts) == 1 ? timegm(&parts) : 0;
-    return seconds > 0 ? (uint64_t)seconds * 1000 : 0;
 }
 
 enum status tls_describe(const X509 *certificate, const struct rpc_identity *identity,

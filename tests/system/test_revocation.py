@@ -6,6 +6,7 @@ import subprocess
 
 import pytest
 from harness import patient, unique, wait_for
+from harness.base import expect_throughout
 from harness.running import Running
 from harness.steady_load import Native
 from harness.two_sites import two_sites
@@ -103,6 +104,24 @@ def test_a_revocation_ends_open_connections(cluster):
         wait_for(f"the audit log has {shown}", 20, lambda option=option, shown=shown: any(
             shown in line and "certificate/ann" in line
             for line in cluster.run("weirctl", "audit", "--name", "certificate/ann", option).stdout.splitlines()))
+
+
+def test_a_program_gets_only_what_it_is_granted_and_renews_while_it_runs(cluster):
+    cluster.create("sales", 1)
+    file = issue(cluster, "shop")
+    env = using(cluster, file)
+    assert cluster.run("weir", "put", "sales", stdin="denied\n", env=env, check=False).returncode != 0
+    cluster.run("weirctl", "iam", "allow", "shop", "put", "sales")
+    old, = listed(cluster, "shop")
+    with Running(env, "weir", "put", "sales") as producer, Running(cluster.env, "weir", "get", "sales", "--follow") as reader:
+        producer.stdin.write("first\n")
+        reader.await_lines("first")
+        cluster.run("weirctl", "certificate", "issue", "shop", "--ca-dir", str(certs(cluster)), "--out", str(file.parent))
+        expect_throughout(patient(3), lambda: producer.poll() is None, "it goes on, and reads its new files")
+        cluster.run("weirctl", "certificate", "revoke", "shop", "--serial", old["Serial"])
+        producer.stdin.write("second\n")
+        reader.await_lines("second")
+        assert reader.printed == ["first", "second"]
 
 
 def test_certificates_of_other_tools_stay_revoked_after_a_restart(cluster):

@@ -28,7 +28,7 @@ static enum status add_certificate(const struct program *program, X509 *certific
 {
     const struct rpc_identity *own = net_tls_identity(program->client->tls);
     struct rpc_identity identity;
-    char ends[24];
+    char begins[24], ends[24];
     if (tls_identity_of(certificate, &identity, error) != STATUS_OK ||
         tls_describe(certificate, &identity, out, error) != STATUS_OK) {
         return error->status;
@@ -36,10 +36,12 @@ static enum status add_certificate(const struct program *program, X509 *certific
     if (own->name[0] != '\0' && memcmp(identity.cluster, own->cluster, CLUSTER_ID_BYTES) != 0) {
         return error_set(error, STATUS_INVALID, "the certificate is of another cluster");
     }
+    (void)snprintf(begins, sizeof(begins), "%" PRIu64, out->from_ms);
     (void)snprintf(ends, sizeof(ends), "%" PRIu64, out->until_ms);
-    form_add(form, "Name", out->name);
+    form_add(form, "UserName", out->name);
     form_add(form, "Serial", out->serial);
     form_add(form, "Role", out->role);
+    form_add(form, "Begins", begins);
     form_add(form, "Ends", ends);
     return STATUS_OK;
 }
@@ -157,6 +159,9 @@ int run_certificate_issue(struct program *program, const char *const *words)
     (void)printf("Issued the %s certificate %s. Its owner needs:\n"
                  "  export WEIR_CA=%s/ca.crt WEIR_CERT=%s/%s.crt WEIR_KEY=%s/%s.key\n",
                  role, job.certificate.serial, job.out, job.out, name, job.out, name);
+    if (strcmp(role, "user") == 0) {
+        (void)printf("To grant it access: weirctl iam allow %s put STREAM\n", name);
+    }
     return EXIT_CODE_OK;
 }
 
@@ -198,7 +203,7 @@ int run_certificate_list(struct program *program, const char *const *words)
 /* ---- revoke ---- */
 
 static enum status add_file(const struct program *program, const char *path, struct form_text *form,
-                            struct arena *arena, struct error *error)
+                            struct error *error)
 {
     struct certificate described;
     BIO *file = BIO_new_file(path, "r");
@@ -207,9 +212,6 @@ static enum status add_file(const struct program *program, const char *path, str
     enum status status = certificate == NULL
                              ? error_set(error, STATUS_INVALID, "%s", why)
                              : add_certificate(program, certificate, form, &described, error);
-    if (status == STATUS_OK) {
-        form_add(form, "Begins", FORMAT(arena, "%" PRIu64, described.from_ms));
-    }
     X509_free(certificate);
     BIO_free(file);
     return status;
@@ -228,12 +230,12 @@ int run_certificate_revoke(struct program *program, const char *const *words)
     if (serial != NULL && (is_file || serial[0] == '\0')) {
         return program_fail(program, WEIR_INVALID, "--serial needs a number, and the owner's name");
     }
-    if (is_file && add_file(program, words[0], &form, &arena, &error) != STATUS_OK) {
+    if (is_file && add_file(program, words[0], &form, &error) != STATUS_OK) {
         return program_fail(program, (enum weir_status)error.status, "%s: %s", words[0],
                             error.text);
     }
     if (!is_file) {
-        form_add(&form, "Name", words[0]);
+        form_add(&form, "UserName", words[0]);
         form_add(&form, "Serial", serial != NULL ? serial : "");
     }
     form_add(&form, "Action", "RevokeCertificate");

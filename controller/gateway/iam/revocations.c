@@ -119,7 +119,7 @@ void list_certificates(struct iam_call *call, Weir__RightsRow__Kind of)
 /* The caller is checked again, since its call may have waited behind its own revocation. False: refused. */
 static bool read_certificate(struct iam_call *call, struct certificate *out)
 {
-    const char *name = parameter(call, "Name"), *serial = parameter(call, "Serial");
+    const char *name = parameter(call, "UserName"), *serial = parameter(call, "Serial");
     const char *role = parameter(call, "Role");
     if (call->certificate == NULL ||
         revocation_of_certificate(call->rights, call->certificate) != 0) {
@@ -162,7 +162,7 @@ static Weir__RightsRow *change_named(struct iam_call *call, Weir__RightsRow__Kin
     return row;
 }
 
-/* Also removes a few rows of expired certificates. NULL: out of memory. */
+/* Also removes rows of expired certificates, and leaves room for one more change. NULL: out of memory. */
 static Weir__RightsRow *record_certificate(struct iam_call *call, const struct certificate *one)
 {
     char name[REVOCATION_NAME_BYTES];
@@ -175,13 +175,32 @@ static Weir__RightsRow *record_certificate(struct iam_call *call, const struct c
     row->revocation->expires_ms = one->until_ms;
     for (size_t i = 0; i < rights_count(call->rights, CERTIFICATE); i++) {
         const Weir__RightsRow *old = rights_at(call->rights, CERTIFICATE, i);
-        if (call->row_count < IAM_ROWS_MAX && old->revocation->role[0] != '\0' &&
+        if (call->row_count < IAM_ROWS_MAX - 1 && old->revocation->role[0] != '\0' &&
             old->revocation->expires_ms + DAY_S * UINT64_C(1000) < call->by.now_ms &&
             strcmp(old->name, name) != 0) {
             remove_row(call, old);
         }
     }
     return row;
+}
+
+/* A certificate of the role user gets the permissions of the user of its name, who is made if need be.
+ * But a name that has permissions through a group of certificates keeps those. */
+static void give_to_user(struct iam_call *call, const struct certificate *one)
+{
+    const struct rights_caller later = rights_certificate(call->rights, one->name, UINT64_MAX);
+    const Weir__RightsRow *group = rights_find(call->rights, GROUP, RIGHTS_CERTIFICATES);
+    const Weir__RightsRow *old = rights_find(call->rights, USER, one->name);
+    /* Just after an upgrade, its validity may begin early enough for the permissions of 1.3. */
+    bool has_group = group != NULL && group->n_attached + group->n_documents > 0 &&
+                     !rights_certificate(call->rights, one->name, one->from_ms).is_earlier;
+    if (later.kind == RIGHTS_USER || later.is_earlier || has_group) {
+        return;
+    }
+    Weir__RightsRow *user = old != NULL ? change_row(call, old) : new_row(call, USER);
+    if (user != NULL) {
+        user->certificates = true;
+    }
 }
 
 void register_certificate(struct iam_call *call, Weir__RightsRow__Kind of)
@@ -200,8 +219,12 @@ void register_certificate(struct iam_call *call, Weir__RightsRow__Kind of)
         (void)refuse(call, 409, "LimitExceeded",
                      "%d certificates are recorded, and none has expired: use access keys.",
                      CERTIFICATES_MAX);
-    } else if (all != NULL) {
-        row->created_ms = max_u64(row->created_ms, all->revoked_ms); /* the clock may go back */
+    } else {
+        /* The clock may go back. */
+        row->created_ms = max_u64(row->created_ms, all != NULL ? all->revoked_ms : 0);
+        if (strcmp(one.role, "user") == 0) {
+            give_to_user(call, &one);
+        }
     }
 }
 
