@@ -89,7 +89,7 @@ enum format_role {
     /* apps/analytics/schedule/records.c. A header has the version needed to read it: 1. */        \
     X(SQL_TASKS, "sql-tasks", 3, 1, FORMAT_OF_WORKERS)                                             \
     /* The blocks of rows that tasks exchange (apps/analytics/exchange). */                        \
-    X(SQL_BLOCK, "sql-block", 2, 1, FORMAT_OF_WORKERS)                                             \
+    X(SQL_BLOCK, "sql-block", 3, 1, FORMAT_OF_WORKERS)                                             \
     /* The rules by which an application computes its results (lib/sql/value/rules.h). */          \
     X(SQL_RULES, "sql-rules", 8, 1, FORMAT_OF_WORKERS)
 

@@ -11,8 +11,8 @@ weir_library(analytics_live SOURCES live/live.c live/shards.c live/outputs.c liv
             live/drain.c live/handover.c live/resume.c live/shape.c live/owners.c live/known_errors.c live/left_out.c
             live/inputs.c live/clocks.c live/comparison.c live/pairing.c live/retired.c live/mismatch.c live/kept.c
             live/course_state.c live/history.c live/past_drains.c live/shifts.c live/phase.c live/sized.c
-            live/parts.c live/sample.c
-    LINK analytics_merge registry analytics_exchange analytics_schedule weir_client)
+            live/parts.c live/sample.c live/rejections.c live/retry.c
+    LINK analytics_merge registry rejected analytics_exchange analytics_schedule weir_client)
 
 weir_library(analytics_snapshots SOURCES snapshots/snapshots.c LINK base weir_client)
 weir_library(analytics_definition SOURCES definition/definition.c definition/status.c LINK base flow weir_headers)
@@ -27,6 +27,6 @@ weir_library(analytics_server
     SOURCES server/keeper.c server/log.c server/definitions.c server/slots.c server/streams.c server/metrics.c
             server/tasks.c server/text.c server/profile.c server/snapshots.c server/renewal.c server/tenancy.c
             server/migration.c server/repeats.c server/replay.c server/targets.c server/counts.c server/rerun.c
-            server/transition.c server/check.c server/rewrite.c server/staggers.c server/loss.c
+            server/transition.c server/check.c server/rewrite.c server/staggers.c server/loss.c server/retries.c
     LINK analytics_prepare analytics_schedule analytics_snapshots analytics_tables worker worker_turnstile)
 weir_program(weir-analyst SOURCES server/main.c LINK analytics_server analytics_requests)

@@ -138,10 +138,6 @@ static enum weir_status put_records(struct keeping *k, struct weir_error *error)
                                   ? handle_error(error, STATUS_NO_MEMORY, "out of memory")
                                   : weir_producer_open(k->client, k->store->stream, &options,
                                                        left_ms(k), &k->producer, error);
-    if (status == WEIR_NOT_FOUND) { /* the client's metadata lag behind */
-        return handle_error(error, STATUS_UNAVAILABLE, "stream %s is not known here yet",
-                            k->store->stream);
-    }
     for (size_t i = 0; status == WEIR_OK && i < k->batch.count; i++) {
         status = put_record(k, i, &packed, error);
     }
@@ -228,7 +224,8 @@ enum weir_status rejected_keep(struct weir_client *client, const struct rejected
 {
     struct rejected_batch part = *batch;
     part.unread_since_ms = batch->unread_since_ms != 0 ? batch->unread_since_ms : UINT64_MAX;
-    for (size_t i = 0; i < batch->count; i++) {
+    part.unread_since_ms = batch->is_retry ? UINT64_MAX : part.unread_since_ms;
+    for (size_t i = 0; !batch->is_retry && i < batch->count; i++) {
         part.unread_since_ms = min_u64(part.unread_since_ms, batch->records[i]->arrival_ms);
     }
     enum weir_status status = WEIR_OK;
@@ -240,6 +237,9 @@ enum weir_status rejected_keep(struct weir_client *client, const struct rejected
                             .batch = part,
                             .until_ms = clock_steady_ms() + handle_timeout(timeout_ms)};
         status = keep_batch(&k, error);
+        if (status == WEIR_NOT_FOUND && k.store != NULL) { /* the next PREPARE tells why */
+            status = error->status = WEIR_UNAVAILABLE;
+        }
     }
     return status;
 }

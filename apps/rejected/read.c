@@ -1,80 +1,12 @@
 /* Reads the records of a store by their ids. */
 #include <stdlib.h>
 
+#include "apps/rejected/cursor.h"
 #include "apps/rejected/internal.h"
 #include "base/cleanup.h"
-#include "base/clock.h"
 #include "client/handle/handle.h"
 #include "lib/flow/extents.h"
 #include "proto/schema/in_arena.h"
-
-enum { CURSOR_SKIPS_MAX = 4096 /* records; a new reader is faster than more */ };
-
-/* Finds the records of the store's stream at rising offsets. */
-struct cursor {
-    struct weir_client *client;
-    const Weir__RejectedStore *store;
-    uint32_t timeout_ms;
-    struct weir_reader *reader;
-    struct weir_records *page;
-    size_t at; /* in the page */
-};
-
-static void cursor_release(struct cursor *cursor)
-{
-    weir_records_free(cursor->page);
-    weir_reader_close(cursor->reader);
-    cursor->page = NULL;
-    cursor->reader = NULL;
-}
-
-static enum weir_status cursor_open(struct cursor *cursor, uint64_t offset,
-                                    struct weir_error *error)
-{
-    char number[WEIR_SEQUENCE_NUMBER_BYTES];
-    cursor_release(cursor);
-    weir_sequence_number(
-        &(struct weir_position){.shard_created_s = cursor->store->created_s, .offset = offset},
-        number);
-    const struct weir_reader_options options = {
-        .from = WEIR_AT_SEQUENCE_NUMBER, .sequence_number = number, .confirm_tip = true};
-    return weir_reader_open(cursor->client, cursor->store->stream, 0, &options, cursor->timeout_ms,
-                            &cursor->reader, error);
-}
-
-/* The record is borrowed until the next call. NULL: the stream no longer has it. */
-static enum weir_status cursor_find(struct cursor *cursor, uint64_t offset,
-                                    const struct weir_read_record **out, struct weir_error *error)
-{
-    const uint64_t until_ms = clock_steady_ms() + handle_timeout(cursor->timeout_ms);
-    bool is_far = cursor->page == NULL || offset > cursor->page->next_offset + CURSOR_SKIPS_MAX;
-    enum weir_status status = is_far ? cursor_open(cursor, offset, error) : WEIR_OK;
-    *out = NULL;
-    while (status == WEIR_OK) {
-        const struct weir_records *page = cursor->page;
-        for (; page != NULL && cursor->at < page->count; cursor->at++) {
-            const struct weir_read_record *record = &page->records[cursor->at];
-            if (record->position.offset >= offset) {
-                *out = record->position.offset == offset ? record : NULL;
-                return WEIR_OK;
-            }
-        }
-        if (page != NULL && page->at_tip) {
-            return WEIR_OK;
-        }
-        if (clock_steady_ms() >= until_ms) {
-            return handle_error(error, STATUS_UNAVAILABLE,
-                                "the rejected records in stream %s cannot be read now: see weirctl "
-                                "health",
-                                cursor->store->stream);
-        }
-        weir_records_free(cursor->page);
-        cursor->page = NULL;
-        cursor->at = 0;
-        status = weir_reader_get(cursor->reader, 1000, &cursor->page, error);
-    }
-    return status;
-}
 
 /* NOT_FOUND: the record has made room while it was read. */
 static enum weir_status join_pieces(const struct cursor *of_record, Weir__RejectedRecord *record,
@@ -82,11 +14,12 @@ static enum weir_status join_pieces(const struct cursor *of_record, Weir__Reject
 {
     AUTO(cursor_release)
     struct cursor cursor = {.client = of_record->client,
-                            .store = of_record->store,
+                            .stream = of_record->stream,
+                            .created_s = of_record->created_s,
                             .timeout_ms = of_record->timeout_ms};
     for (size_t i = 0; i < record->n_pieces; i++) {
         const struct weir_read_record *piece = NULL;
-        enum weir_status status = cursor_find(&cursor, record->pieces[i], &piece, error);
+        enum weir_status status = cursor_find(&cursor, record->pieces[i], 0, &piece, error);
         if (status != WEIR_OK) {
             return status;
         }
@@ -110,7 +43,7 @@ static enum weir_status visit_id(struct cursor *cursor, const struct rejected_re
     AUTO(arena_release) struct arena arena = {0};
     AUTO(buf_release) struct buf data = {0};
     const struct weir_read_record *stored = NULL;
-    enum weir_status status = cursor_find(cursor, id, &stored, error);
+    enum weir_status status = cursor_find(cursor, id, 0, &stored, error);
     if (stored == NULL) {
         return status;
     }
@@ -119,7 +52,7 @@ static enum weir_status visit_id(struct cursor *cursor, const struct rejected_re
     if (record == NULL) {
         return handle_error(error, arena.failed ? STATUS_NO_MEMORY : STATUS_CORRUPT,
                             "record %llu of stream %s cannot be decoded", (unsigned long long)id,
-                            cursor->store->stream);
+                            cursor->stream);
     }
     status = record->n_pieces > 0 ? join_pieces(cursor, record, &data, error) : WEIR_OK;
     *goes_on = status == WEIR_OK && reading->visit(reading->context, id, record);
@@ -156,7 +89,10 @@ enum weir_status rejected_read_extents(struct weir_client *client, const Weir__R
     }
     qsort(ids, count, sizeof(*ids), by_id); /* the extents of two workers can interleave */
     AUTO(cursor_release)
-    struct cursor cursor = {.client = client, .store = reply->stores[0], .timeout_ms = timeout_ms};
+    struct cursor cursor = {.client = client,
+                            .stream = reply->stores[0]->stream,
+                            .created_s = reply->stores[0]->created_s,
+                            .timeout_ms = timeout_ms};
     enum weir_status status = WEIR_OK;
     bool goes_on = true;
     for (size_t i = 0; status == WEIR_OK && goes_on && i < count; i++) {

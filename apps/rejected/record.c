@@ -1,5 +1,6 @@
 /* Between the records and messages of libweir, and those of a store. */
 #include "apps/rejected/internal.h"
+#include "proto/schema/in_arena.h"
 
 static Weir__RejectedRecord *record_new(struct arena *arena)
 {
@@ -28,14 +29,9 @@ static Weir__RejectedDetails *details_of(const struct weir_record_details *detai
     return out;
 }
 
-Weir__RejectedRecord *rejected_of_record(const struct weir_read_record *record,
-                                         const struct weir_record_details *details,
-                                         struct arena *arena)
+void rejected_set_record(Weir__RejectedRecord *out, const struct weir_read_record *record,
+                         const struct weir_record_details *details, struct arena *arena)
 {
-    Weir__RejectedRecord *out = record_new(arena);
-    if (out == NULL) {
-        return NULL;
-    }
     out->shard = record->position.shard;
     out->generation = record->position.generation;
     out->offset = record->position.offset;
@@ -46,7 +42,42 @@ Weir__RejectedRecord *rejected_of_record(const struct weir_read_record *record,
     out->partition_key = borrow_data(record->key, record->key_size);
     out->data = borrow_data(record->data, record->data_size);
     out->details = details != NULL ? details_of(details, arena) : NULL;
+}
+
+Weir__RejectedRecord *rejected_of_record(const struct weir_read_record *record,
+                                         const struct weir_record_details *details,
+                                         struct arena *arena)
+{
+    Weir__RejectedRecord *out = record_new(arena);
+    if (out != NULL) {
+        rejected_set_record(out, record, details, arena);
+    }
     return arena->failed ? NULL : out;
+}
+
+static void own_data(ProtobufCBinaryData *field, struct arena *arena)
+{
+    const struct bytes copy = arena_copy(arena, bytes_of(field->data, field->len));
+    *field = borrow_data(copy.data, copy.size);
+}
+
+void rejected_own_content(Weir__RejectedRecord *record, struct arena *arena)
+{
+    own_data(&record->partition_key, arena);
+    own_data(&record->data, arena);
+    if (record->details != NULL) {
+        own_data(&record->details->key, arena);
+        own_data(&record->details->headers, arena);
+    }
+}
+
+Weir__RejectedRecord *rejected_copy(const Weir__RejectedRecord *record, struct arena *arena)
+{
+    uint8_t *packed = arena_take_bytes(arena, weir__rejected_record__get_packed_size(record) + 1);
+    return packed == NULL
+               ? NULL
+               : weir__rejected_record__unpack(IN_ARENA(arena),
+                                               weir__rejected_record__pack(record, packed), packed);
 }
 
 Weir__RejectedRecord *rejected_of_message(const struct weir_queue_message *message,

@@ -34,6 +34,24 @@ Weir__RejectedRecord *rejected_of_record(const struct weir_read_record *record,
 Weir__RejectedRecord *rejected_of_message(const struct weir_queue_message *message,
                                           struct arena *arena);
 
+/* As rejected_of_record(), for a record that exists already. */
+void rejected_set_record(Weir__RejectedRecord *out, const struct weir_read_record *record,
+                         const struct weir_record_details *details, struct arena *arena);
+/* After either of them: copies what the record points to into the arena. */
+void rejected_own_content(Weir__RejectedRecord *record, struct arena *arena);
+/* All of it, as for a record of rejected_read(). NULL: the arena has failed. */
+Weir__RejectedRecord *rejected_copy(const Weir__RejectedRecord *record, struct arena *arena);
+
+/* For records that have only a shard, an offset and a sub_sequence, and so no shard_created_s: reads
+ * the rest from their stream, into the arena. Those that have expired stay as they are. It sorts them. */
+WEIR_NODISCARD enum weir_status rejected_fetch(struct weir_client *client, const char *source,
+                                               Weir__RejectedRecord **records, size_t count,
+                                               uint32_t timeout_ms, struct arena *arena,
+                                               struct weir_error *error);
+
+/* The shard of an SQL row whose record is not known, such as a window's result. Its offset is its time. */
+#define REJECTED_NO_SHARD UINT32_MAX
+
 /* The way back. The results point into `record`. */
 struct weir_read_record rejected_as_record(const Weir__RejectedRecord *record);
 /* Without stored details, those of a record that no Kafka producer wrote. */
@@ -50,6 +68,8 @@ struct rejected_batch {
     /* When the oldest input arrived that waits for this call, in Unix milliseconds. 0: none is older
      * than these records. */
     uint64_t unread_since_ms;
+    /* They come from a retry, so they never make room. After LIMIT, leave them as they are. */
+    bool is_retry;
 };
 
 /* Stores the records durably, and makes them open. Call it before the checkpoint passes them, and

@@ -275,8 +275,9 @@ static void handle_prepare(struct controller *c, struct session_call *call,
         reply.stores = &store;
         reply.n_stores = 1;
         reply_message(call, &reply.base);
-    } else if (source.retention_ms == 0 ||
-               controller_clock_ms(c) >= in->unread_since_ms + source.retention_ms / 2) {
+    } else if (in->unread_since_ms != UINT64_MAX &&
+               (source.retention_ms == 0 ||
+                controller_clock_ms(c) >= in->unread_since_ms + source.retention_ms / 2)) {
         prepare.evicts_to_bytes = store_bytes_max(c);
         propose_prepare(c, call, &prepare);
     } else {

@@ -14,6 +14,8 @@
  *             RECORD key, sequence number, data         one with errors, which the writer reports
  *             PARSED key, sequence number, data, typed rows and errors
  *                                                       the same, if it cannot be read from `data` alone
+ *             POSITION offset, sub-sequence, size       of the next record; since format 3
+ *             UNREADABLE kind, reason                   of that record, where several writers get no errors
  *             EVENT  side of the watermark, time        of a row that went to another writer
  *
  * An EVENT is sent for each row whose event time is the highest so far of its RANGE in its
@@ -29,7 +31,16 @@
 #include "lib/sql/task/task.h"
 
 enum { EXCHANGE_PIECE_BYTES = 512 * 1024 };
-enum exchange_item { ITEM_SOURCE, ITEM_ROWS, ITEM_RECORD, ITEM_EVENT, ITEM_RANGE, ITEM_PARSED };
+enum exchange_item {
+    ITEM_SOURCE,
+    ITEM_ROWS,
+    ITEM_RECORD,
+    ITEM_EVENT,
+    ITEM_RANGE,
+    ITEM_PARSED,
+    ITEM_POSITION,
+    ITEM_UNREADABLE
+};
 enum { PARSED_MALFORMED = -1, PARSED_COERCION = -2 }; /* in place of a row's number of columns */
 
 /* ---- a reader's side ---- */
@@ -65,6 +76,16 @@ const char *sender_take_error(struct sender *sender);
 
 /* ---- a writer's side ---- */
 
+/* A record that its reader could not read, or not wholly. Borrowed for the call. */
+struct lane_unreadable {
+    size_t input;
+    uint32_t shard;
+    int64_t time_ms;
+    struct record_position position;
+    const char *name;
+    struct bytes reason;
+};
+
 /* Zeroed but for `plan` and `time_ms`, from which rows are wanted, it is ready. */
 struct lane {
     const struct plan *plan;
@@ -74,8 +95,12 @@ struct lane {
     size_t input;
     uint32_t shard;
     struct moments *moments; /* gets each of the reader's counts once; may be NULL */
+    void (*on_unreadable)(void *context, const struct lane_unreadable *record); /* may be NULL */
+    void *context;
     /* Private: */
-    int64_t counted_ms; /* the time of the latest of those */
+    struct record_position position; /* of the next record */
+    size_t size;                     /* of the whole block */
+    int64_t counted_ms;              /* the time of the latest of those */
     struct buf block;
     int64_t from_ms, until_ms;
     struct reader items;

@@ -20,9 +20,14 @@ void lane_release(struct lane *lane)
     free(lane->used);
 }
 
+static const char *name_of_kind(int64_t kind)
+{
+    return kind == PARSED_COERCION ? "COERCION" : "MALFORMED_RECORD";
+}
+
 static void read_error(struct reader *in, int64_t kind, const struct record_sink *sink)
 {
-    struct record_error error = {.name = kind == PARSED_COERCION ? "COERCION" : "MALFORMED_RECORD"};
+    struct record_error error = {.name = name_of_kind(kind)};
     struct bytes text = bytes_decode(in);
     (void)snprintf(error.text, sizeof(error.text), "%.*s", (int)text.size,
                    text.size > 0 ? (const char *)text.data : "");
@@ -66,6 +71,20 @@ static struct bytes take_text(struct reader *in)
     return cell_decode(in, type_of(TYPE_VARCHAR), &cell) ? bytes_of(NULL, 0) : cell.text;
 }
 
+static void take_unreadable(struct lane *lane)
+{
+    struct lane_unreadable record = {lane->input,    lane->shard, lane->record.time_ms,
+                                     lane->position, NULL,        {0}};
+    record.name = name_of_kind(integer_decode(&lane->items));
+    record.reason = bytes_decode(&lane->items);
+    lane->position.is_known = false;
+    bool is_new = record.time_ms >= lane->time_ms &&
+                  (!lane->moments || record.time_ms >= lane->moments->from_ms);
+    if (is_new && lane->on_unreadable && !lane->items.failed) {
+        lane->on_unreadable(lane->context, &record);
+    }
+}
+
 static void take_item(struct lane *lane)
 {
     struct reader *in = &lane->items;
@@ -88,6 +107,19 @@ static void take_item(struct lane *lane)
             range->first < 0 || range->first >= range->end || range->end > SHARD_RANGE_END;
         return;
     }
+    if (item == ITEM_POSITION) {
+        lane->position.is_known = true;
+        lane->position.offset = (uint64_t)integer_decode(in);
+        lane->position.sub_sequence = (uint32_t)integer_decode(in);
+        lane->position.size = (uint32_t)integer_decode(in);
+        return;
+    }
+    if (item == ITEM_UNREADABLE) {
+        take_unreadable(lane);
+        return;
+    }
+    record->position = lane->position;
+    lane->position.is_known = false;
     record->is_foreign = item == ITEM_EVENT;
     if (record->is_foreign) {
         record->event_side = (unsigned)integer_decode(in);
@@ -164,14 +196,15 @@ enum status lane_add(struct lane *lane, struct bytes piece)
     if (until_ms == 0) {
         return receive_moments(lane, &in);
     }
-    /* Pieces of two readers may mix. Blocks of the same span have the same bytes. */
-    bool continues =
-        from_ms == lane->from_ms && until_ms == lane->until_ms && offset == lane->block.size;
+    /* Pieces of two readers may mix. Blocks of the same span and size have the same bytes. */
+    bool continues = from_ms == lane->from_ms && until_ms == lane->until_ms && size == lane->size &&
+                     offset == lane->block.size;
     if (until_ms <= lane->time_ms || (offset > 0 && !continues)) {
         return STATUS_OK;
     }
     lane->from_ms = from_ms;
     lane->until_ms = until_ms;
+    lane->size = size;
     lane->block.size = offset;
     enum status status = buf_append(&lane->block, in.rest.data, in.rest.size);
     if (status != STATUS_OK || lane->block.size < size) {

@@ -10,6 +10,8 @@
 
 enum { ALL_WRITERS = INT32_MAX, MOMENTS_A_PIECE = 4096 };
 
+enum { BLOCK_WITHOUT_POSITIONS = 2 }; /* the format that release 1.3 reads */
+
 struct outgoing {
     struct encoder block;
     struct encoder rows; /* of the present record */
@@ -41,7 +43,8 @@ struct sender {
     size_t input;
     uint32_t shard;
     struct outgoing *first_lane; /* that has got a row of it; NULL: none has */
-    bool has_errors, failed;
+    bool has_errors, is_unreadable, failed;
+    bool has_positions; /* some record has had one, so blocks are of the newest format */
     struct outgoing lanes[];
 };
 
@@ -162,12 +165,24 @@ static struct encoder *begin_item(const struct sender *sender, struct outgoing *
     return out;
 }
 
+static void add_position(const struct sender *sender, struct outgoing *lane)
+{
+    const struct record_position *position = &sender->record->position;
+    if (position->is_known) {
+        struct encoder *out = begin_item(sender, lane, ITEM_POSITION);
+        integer_encode(out, (int64_t)position->offset);
+        integer_encode(out, position->sub_sequence);
+        integer_encode(out, position->size);
+    }
+}
+
 static void add_rows(const struct sender *sender, struct outgoing *lane)
 {
     const struct task_record *record = sender->record;
     enum exchange_item item = !sender->has_errors ? ITEM_ROWS
                               : record->parts     ? ITEM_PARSED
                                                   : ITEM_RECORD;
+    add_position(sender, lane);
     struct encoder *out = begin_item(sender, lane, item);
     add_text(out, record->key);
     add_text(out, record->sequence_number);
@@ -241,12 +256,16 @@ static void on_error(void *context, const struct record_error *error)
     sender->has_errors = sender->options.writers == 1;
     sender->counts.errors += !sender->has_errors;
     sender->last_error = sender->has_errors ? NULL : error->name;
+    int64_t kind = strcmp(error->name, "COERCION") == 0 ? PARSED_COERCION : PARSED_MALFORMED;
     if (sender->has_errors && sender->record->parts) {
-        struct encoder *rows = &sender->lanes[0].rows;
-        integer_encode(rows,
-                       strcmp(error->name, "COERCION") == 0 ? PARSED_COERCION : PARSED_MALFORMED);
-        bytes_encode(rows, bytes_of_string(error->text));
+        integer_encode(&sender->lanes[0].rows, kind);
+        bytes_encode(&sender->lanes[0].rows, bytes_of_string(error->text));
+    } else if (!sender->has_errors && !sender->is_unreadable && sender->record->position.is_known) {
+        add_position(sender, sender->lanes);
+        integer_encode(begin_item(sender, sender->lanes, ITEM_UNREADABLE), kind);
+        bytes_encode(&sender->lanes[0].block, bytes_of_string(error->text));
     }
+    sender->is_unreadable = true;
 }
 
 /* The writer that computes a record counts it, so that its errors are in the same tally. */
@@ -284,7 +303,8 @@ void sender_put(struct sender *sender, size_t input, uint32_t shard,
     sender->record = record;
     sender->input = input;
     sender->shard = shard;
-    sender->has_errors = false;
+    sender->has_errors = sender->is_unreadable = false;
+    sender->has_positions |= record->position.is_known;
     sender->counts.records++;
     sender->first_lane = NULL;
     uint64_t errors_before = sender->counts.errors;
@@ -310,8 +330,10 @@ static void send_block(struct sender *sender, uint32_t writer, int64_t until_ms)
         reader_of(bytes_of(size > 0 ? lane->block.buf.data : (const void *)"", size));
     do {
         struct encoder *piece = encoder_reset(&sender->piece);
-        integer_encode(piece, sender->options.plan->rules == SQL_RULES_1 ? OLDEST_SQL_BLOCK
-                                                                         : FORMAT_SQL_BLOCK);
+        integer_encode(piece, sender->has_positions ? FORMAT_SQL_BLOCK
+                              : sender->options.plan->rules == SQL_RULES_1
+                                  ? OLDEST_SQL_BLOCK
+                                  : BLOCK_WITHOUT_POSITIONS);
         integer_encode(piece, sender->options.from_ms);
         integer_encode(piece, until_ms);
         integer_encode(piece, (int64_t)size);

@@ -6,6 +6,7 @@
 #include "apps/analytics/definition/calls.h"
 #include "apps/analytics/live/course.h"
 #include "apps/analytics/live/live.h"
+#include "apps/analytics/live/rejections.h"
 #include "base/list.h"
 
 enum {
@@ -84,6 +85,7 @@ struct live {
     struct arena texts; /* sequence numbers, ditto */
     struct outputs *outputs;
     struct live_schemas schemas;
+    struct rejections rejections; /* its plan is NULL if this task keeps none */
     uint64_t growth_due_ms;   /* when its inputs are next looked at, by the steady clock */
     int64_t reach_ms;         /* before options.resume_ms, of all windows together */
     int64_t clock_offset_ms;  /* the cluster's time minus the steady clock; 0: unknown */
@@ -123,9 +125,10 @@ bool parts_open(struct live *live);
 void parts_close(struct live *live);
 /* Before each round: asks the registry again, which so notices a change of its target. */
 void parts_begin_round(struct live *live);
-/* Of the shard's next record: *out is `room`, or NULL if the input needs none. False: the record must wait
- * for a schema, or else live.error says why it cannot be read. */
-bool parts_of_record(struct live *live, const struct shard *shard, struct record_parts *room,
+/* *out is `room`, or NULL if the input needs none. False: the record must wait for a schema, or else
+ * live.error says why it cannot be read. */
+bool parts_of_record(struct live *live, size_t input, const struct weir_read_record *record,
+                     const struct weir_record_details *details, struct record_parts *room,
                      const struct record_parts **out);
 
 /* ---- outputs ---- */

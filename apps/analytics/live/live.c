@@ -21,6 +21,9 @@ static void on_rows(void *context, size_t shard, size_t stream, const struct bat
         outputs_put(live->outputs, shard == SIZE_MAX ? NULL : live->by_number[shard], stream, rows,
                     marks);
     }
+    if (live->rejections.plan) {
+        rejections_note_rows(&live->rejections, rows);
+    }
     if (live->options->rows) {
         live->options->rows(live->options->context, stream, rows);
     }
@@ -44,6 +47,17 @@ static void mark_if_counted(const struct live *live, size_t input, uint32_t shar
     }
 }
 
+static void put_from(struct live *live, const struct shard *shard, struct record_source source,
+                     struct task_record *record)
+{
+    mark_if_counted(live, source.input, source.shard, record);
+    if (live->rejections.plan) {
+        rejections_begin_record(&live->rejections, record, source);
+    }
+    course_put(&live->course, shard->number, source.input, record);
+    rejections_end_record(&live->rejections);
+}
+
 static void put_record(struct live *live, const struct shard *shard,
                        const struct record_parts *parts)
 {
@@ -61,21 +75,26 @@ static void put_record(struct live *live, const struct shard *shard,
         weir_sequence_number(&record->position, number);
         out.sequence_number = arena_copy(&live->texts, bytes_of_string(number));
     }
-    mark_if_counted(live, shard->input, shard->shard, &out);
-    course_put(&live->course, shard->number, shard->input, &out);
+    if (live->sender && live->options->keep && atomic_load(live->options->has_stores)) {
+        out.position = (struct record_position){
+            true, record->sub_sequence, (uint32_t)record->data_size, record->position.offset};
+    }
+    put_from(live, shard,
+             (struct record_source){shard->input, shard->shard, shard->queue[0], shard->at}, &out);
 }
 
 static bool next_record(struct live *live, struct shard *shard)
 {
     if (live->stage == STAGE_COMPUTE) {
         struct task_record record = shard->lane.record;
-        mark_if_counted(live, shard->lane.input, shard->lane.shard, &record);
-        course_put(&live->course, shard->number, shard->lane.input, &record);
+        put_from(live, shard, (struct record_source){shard->lane.input, shard->lane.shard, NULL, 0},
+                 &record);
         return shard_advance_lane(shard);
     }
     struct record_parts room;
     const struct record_parts *parts;
-    if (!parts_of_record(live, shard, &room, &parts)) {
+    if (!parts_of_record(live, shard->input, &shard->queue[0]->records[shard->at],
+                         weir_records_details(shard->queue[0], shard->at), &room, &parts)) {
         return live->schemas.is_waiting;
     }
     put_record(live, shard, parts);
@@ -165,6 +184,23 @@ static bool follow_growth(struct live *live)
     return outputs_flush(live->outputs, &live->error);
 }
 
+static bool keep_rejected(struct live *live)
+{
+    struct rejections *all = &live->rejections;
+    if (all->arena.failed) {
+        return live_fail(live, WEIR_NO_MEMORY, "out of memory");
+    }
+    for (size_t i = 0; i < live->options->plan->input_count; i++) {
+        if (all->inputs[i].count > 0 &&
+            !live->options->keep(live->options->context, i, all->inputs[i].records,
+                                 all->inputs[i].count, &all->arena, &live->error)) {
+            return false;
+        }
+    }
+    rejections_clear(all);
+    return true;
+}
+
 /* Whatever is next in time, as far as all shards have something to say. A position lies between two
  * milliseconds, and a busy stream's round ends there only on purpose. */
 static bool take_round(struct live *live)
@@ -185,6 +221,7 @@ static bool take_round(struct live *live)
         shards_pass_time(live);
     }
     course_settle(&live->course);
+    rejections_end_round(&live->rejections);
     for (struct shard *s = live->shards; s && live->stage == STAGE_COMPUTE; s = s->next) {
         lane_settle(&s->lane);
     }
@@ -194,7 +231,8 @@ static bool take_round(struct live *live)
     live->done_count = 0;
     arena_release(&live->texts);
     return task_is_good(live) && send_blocks(live, false) &&
-           outputs_are_good(live->outputs, &live->error);
+           outputs_are_good(live->outputs, &live->error) &&
+           (!rejections_are_many(&live->rejections) || keep_rejected(live));
 }
 
 static struct live_counts counts_of(const struct live *live)
@@ -216,7 +254,7 @@ static struct live_counts counts_of(const struct live *live)
     return all;
 }
 
-/* What was put must be stored before the position is. */
+/* What was put or rejected must be stored before the position is. */
 static bool tell_position(struct live *live, bool is_end)
 {
     const struct live_options *options = live->options;
@@ -227,7 +265,8 @@ static bool tell_position(struct live *live, bool is_end)
         return true;
     }
     live->position_due_ms = clock_steady_ms() + POSITION_MS;
-    if (!send_blocks(live, true) || !outputs_flush(live->outputs, &live->error)) {
+    if (!send_blocks(live, true) || !outputs_flush(live->outputs, &live->error) ||
+        !keep_rejected(live)) {
         return false;
     }
     for (const struct shard *shard = live->shards; shard; shard = shard->next) {
@@ -272,13 +311,18 @@ static bool run(struct live *live)
     for (size_t i = 0; !live->sender && i < options->plan->table_count; i++) {
         task_put_table(live->course.task, i, options->tables[i]);
     }
+    if (options->keep && !live->sender) {
+        live->rejections.plan = options->plan;
+        task_watch_rejections(live->course.task, rejections_add, &live->rejections);
+    }
     outputs_stored_marks(live->outputs, live->course.stored_marks);
     if (options->on_start && !options->on_start(options->context, &live->course)) {
         return true;
     }
     if (options->drain) {
         course_drain(&live->course, options->drain);
-        return task_is_good(live) && outputs_flush(live->outputs, &live->error);
+        return task_is_good(live) && outputs_flush(live->outputs, &live->error) &&
+               keep_rejected(live);
     }
     if (!parts_open(live) || !shards_begin(live)) {
         return false;
@@ -359,6 +403,7 @@ enum weir_status live_run(const struct live_options *options, struct weir_error 
         weir_records_free(live.done[i]);
     }
     free(live.done);
+    rejections_release(&live.rejections);
     arena_release(&live.texts);
     course_release(&live.course);
     sender_free(live.sender);

@@ -7,12 +7,14 @@
  * times and the places of their records. */
 #pragma once
 
+#include <stdatomic.h>
 #include <weir/weir.h>
 
 #include "apps/analytics/live/course.h"
 #include "apps/analytics/live/handover.h"
 #include "apps/analytics/schedule/schedule.h"
 #include "apps/registry/registry.h"
+#include "apps/rejected/rejected.h"
 #include "lib/sql/task/task.h"
 
 /* The part of an application that one of its tasks runs. Zeroed: all of it. */
@@ -79,6 +81,13 @@ struct live_options {
     /* Before anything is read. The course may be restored here, and used in the other callbacks.
      * False ends the run. May be NULL. */
     bool (*on_start)(void *context, struct course *course);
+    /* Keeps the records of an input that the plan could not use, before a position passes them. They are
+     * those whose errors the task's observer is told of. Those that came through the exchange are for
+     * rejected_fetch(), with this arena. False: `error`. NULL: nobody keeps them. */
+    bool (*keep)(void *context, size_t input, Weir__RejectedRecord **records, size_t count,
+                 struct arena *arena, struct weir_error *error);
+    /* With `keep`: the cluster has stores for them, so all writers know the positions of records. */
+    const atomic_bool *has_stores;
     /* Of a reader: before it sends records whose data key it has not seen yet. False: `error`. */
     bool (*on_data_key)(void *context, const char *exchange, struct weir_error *error);
 };

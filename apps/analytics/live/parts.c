@@ -85,18 +85,17 @@ void parts_begin_round(struct live *live)
 
 /* ---- records ---- */
 
-bool parts_of_record(struct live *live, const struct shard *shard, struct record_parts *room,
+bool parts_of_record(struct live *live, size_t number, const struct weir_read_record *record,
+                     const struct weir_record_details *details, struct record_parts *room,
                      const struct record_parts **out)
 {
     const struct plan *plan = live->options->plan;
-    const struct plan_input *input = &plan->inputs[shard->input];
-    const struct weir_read_record *record = &shard->queue[0]->records[shard->at];
+    const struct plan_input *input = &plan->inputs[number];
     struct live_schemas *schemas = &live->schemas;
     *out = NULL;
-    if (!plan_input_needs_parts(plan, shard->input)) {
+    if (!plan_input_needs_parts(plan, number)) {
         return true;
     }
-    const struct weir_record_details *details = weir_records_details(shard->queue[0], shard->at);
     if (!details) { /* a query that release 1.2 has run keeps running on its brokers */
         return (!live->options->identity && !plan->exceeds_1_2 && !schemas->registry) ||
                live_fail(live, WEIR_UNAVAILABLE,

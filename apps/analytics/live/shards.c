@@ -102,11 +102,14 @@ static bool begin(struct live *live, size_t input, uint32_t number, int64_t pare
         shard->lane =
             (struct lane){.plan = live->options->plan, .time_ms = course_start(&live->course)};
         shard->lane.moments = live->options->tally ? &live->options->tally->moments : NULL;
+        shard->lane.on_unreadable = live->rejections.plan ? rejections_add_unreadable : NULL;
+        shard->lane.context = &live->rejections;
     }
     char stream[WEIR_STREAM_NAME_BYTES];
     (void)snprintf(stream, sizeof(stream), "%.*s", (int)source.size, (const char *)source.data);
     bool needs_parts =
-        live->stage != STAGE_COMPUTE && plan_input_needs_parts(live->options->plan, input);
+        live->stage != STAGE_COMPUTE &&
+        (live->rejections.plan || plan_input_needs_parts(live->options->plan, input));
     enum weir_status status = (needs_parts ? weir_reader_open_detailed_async
                                            : weir_reader_open_async)(
         live->options->client, stream, number, from, live->options->timeout_ms, on_opened, shard);

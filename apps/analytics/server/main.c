@@ -131,6 +131,9 @@ static enum status start(void *context, struct worker_process *process, const vo
     }
     enum status status =
         worker_repeat(process, DEFINITIONS_PAUSE_MS, definitions_poll, server, error);
+    status = status == STATUS_OK
+                 ? worker_repeat(process, RETRIES_PAUSE_MS, retries_poll, server, error)
+                 : status;
     status = status == STATUS_OK ? worker_serve(process, &server->requests, error) : status;
     return status == STATUS_OK
                ? worker_repeat(process, RENEWAL_PAUSE_MS, tables_renew_if_due, server, error)

@@ -35,6 +35,7 @@ struct app_text {
     struct arena arena;
     struct definition_body body;
     struct plan *plan;
+    uint32_t version;                        /* that was asked for */
     uint32_t sum;                            /* as profile.text_sum */
     const char *inputs[PLAN_INPUTS_MAX];     /* names of their streams */
     bool is_by_shard;                        /* as course_options.by_shard */
@@ -48,6 +49,9 @@ enum weir_status text_fetch(struct app_text *text, struct weir_client *client, c
 enum weir_status text_search(struct app_text *text, struct weir_client *client, const char *name,
                              uint64_t id, uint32_t *version, uint32_t sum,
                              struct weir_error *error);
+/* Reads the reference tables that lie in streams. */
+enum weir_status text_fetch_tables(struct app_text *text, struct weir_client *client,
+                                   struct table_cancel cancel, struct weir_error *error);
 void text_release_tables(struct app_text *text);
 void text_release(struct app_text *text);
 

@@ -87,6 +87,7 @@ struct server {
 
     atomic_ullong records, put, errors; /* of all tasks so far */
     atomic_ullong lost_snapshots;
+    atomic_bool has_stores; /* of rejected records; false also until that is known */
 
     struct worker_watch watch; /* of definitions.c */
     atomic_bool is_cut_off;    /* its last poll of the controllers has failed */
@@ -111,6 +112,11 @@ struct server {
     uint64_t term;        /* differs each time that this worker is the coordinator; 0: it is not */
     uint64_t wanted_term; /* in which `wanted` was fetched */
 };
+
+/* retries.c; both block. */
+enum { RETRIES_PAUSE_MS = 1000 };
+void retries_poll(void *server);
+void retries_look_for_stores(struct server *server); /* sets `has_stores`, as each poll does */
 
 /* keeper.c */
 void *keeper_run(void *server); /* until the worker stops, and all tasks are handed over */

@@ -249,6 +249,45 @@ static bool on_data_key(void *context, const char *exchange, struct weir_error *
     return snapshots_encrypt_stream(&owner, exchange, error) == WEIR_OK;
 }
 
+/* Waits here while the cluster cannot keep them, because a new run would have to restore its state. */
+static bool on_rejected(void *context, size_t input, Weir__RejectedRecord **records, size_t count,
+                        struct arena *arena, struct weir_error *error)
+{
+    struct run *run = context;
+    struct runner *runner = run->runner;
+    const struct rejected_batch batch = {.owner = runner->task->app,
+                                         .source = run->text.inputs[input],
+                                         .records = records,
+                                         .count = count,
+                                         .unread_since_ms =
+                                             (uint64_t)runner->news.status.checkpoint.time_ms};
+    for (size_t i = 0; i < count; i++) {
+        records[i]->version = run->text.version;
+        records[i]->run = run->text.body.begin;
+    }
+    for (;; clock_sleep_ms(AFTER_FAILURE_MS / 4)) {
+        struct weir_error why = {0};
+        enum weir_status status = stage_of(runner) != STAGE_COMPUTE
+                                      ? WEIR_OK
+                                      : rejected_fetch(runner->client, batch.source, records, count,
+                                                       RUN_CALL_MS, arena, &why);
+        status =
+            status != WEIR_OK ? status : rejected_keep(runner->client, &batch, RUN_CALL_MS, &why);
+        /* Until its upgrade is finished the cluster has no stores, and a deleted input needs none. */
+        if (status == WEIR_OK || status == WEIR_UNSUPPORTED || status == WEIR_NOT_FOUND) {
+            return true;
+        }
+        error->status = status;
+        (void)snprintf(error->text, sizeof(error->text),
+                       "it waits to keep rejected records: %.200s", why.text);
+        if (runner_is_stopped(runner) || status == WEIR_NO_MEMORY) {
+            return false;
+        }
+        runner_publish_trouble(runner, error->text, false);
+        *error = (struct weir_error){0};
+    }
+}
+
 static bool on_round(void *context)
 {
     struct run *run = context;
@@ -430,6 +469,8 @@ static void process(struct run *run)
         .position = on_position,
         .on_start = on_start,
         .on_data_key = on_data_key,
+        .keep = on_rejected,
+        .has_stores = &runner->task->server->has_stores,
         .context = run,
         .identity = identity,
         .text_sum = run->text.sum,
@@ -445,6 +486,7 @@ static void process(struct run *run)
                    EXCHANGE_STREAM_PREFIX "%u", options.part.layout.number);
     run->text.plan->flow.host = &run->tenancy.host;
     write_identity(run, identity);
+    retries_look_for_stores(runner->task->server);
     if (!targets_to_skip(run, &options.skipped_outputs) || !set_position(run, &options)) {
         return;
     }

@@ -50,6 +50,7 @@ enum weir_status text_fetch(struct app_text *text, struct weir_client *client, c
                                                      (const char *)source.data)
                               .data;
     }
+    text->version = version;
     text->sum = sum_of(&text->body);
     text->is_by_shard = text->body.by_shard || text->plan->order == ORDER_BY_SHARD;
     return text->arena.failed ? call_lacks_memory(error) : call_fail(error, WEIR_OK, "");
@@ -65,7 +66,6 @@ enum weir_status run_fetch_text(const struct run *run, struct app_text *text, ui
 enum weir_status run_fetch_tables(struct run *run, struct app_text *text, struct weir_error *error)
 {
     struct definition_body *body = &text->body;
-    const struct table_cancel cancel = {runner_is_stopped, run->runner};
     uint64_t bytes = run->tenancy.table_bytes;
     struct error refusal;
     for (size_t i = 0; i < body->table_count; i++) {
@@ -76,13 +76,21 @@ enum weir_status run_fetch_tables(struct run *run, struct app_text *text, struct
     if (!tenancy_may_take(run, run->text.plan->arena.taken + 2 * bytes, &refusal)) {
         return call_fail(error, WEIR_TOO_LARGE, refusal.text);
     }
+    return text_fetch_tables(text, run->runner->client,
+                             (struct table_cancel){runner_is_stopped, run->runner}, error);
+}
+
+enum weir_status text_fetch_tables(struct app_text *text, struct weir_client *client,
+                                   struct table_cancel cancel, struct weir_error *error)
+{
+    struct definition_body *body = &text->body;
     for (size_t i = 0; i < body->table_count && i < text->plan->table_count; i++) {
         struct weir_error why = {0};
         if (body->stored[i].stream[0] == '\0') {
             continue;
         }
-        enum weir_status status = table_stream_get(run->runner->client, &body->stored[i],
-                                                   RUN_CALL_MS, cancel, &text->files[i], &why);
+        enum weir_status status =
+            table_stream_get(client, &body->stored[i], RUN_CALL_MS, cancel, &text->files[i], &why);
         if (status != WEIR_OK) {
             struct bytes name = text->plan->tables[i].name;
             bool is_lost = status == WEIR_CORRUPT || status == WEIR_NOT_FOUND;

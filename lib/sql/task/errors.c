@@ -199,8 +199,7 @@ void errors_add_record(struct errors *errors, const struct op *input,
     }
 }
 
-/* The values of the row, with commas between them. */
-static struct bytes row_text(struct arena *arena, const struct flow_fault *fault)
+struct bytes errors_fault_row(const struct flow_fault *fault, struct arena *arena)
 {
     struct buf text = {0};
     bool is_known = fault->at->types && fault->at->width == fault->batch->width;
@@ -220,7 +219,7 @@ static struct bytes row_text(struct arena *arena, const struct flow_fault *fault
         status_ignore(buf_append(&text, value.data, value.size), "the same");
         comma = ",";
     }
-    struct bytes out = hex(arena, buf_bytes(&text));
+    struct bytes out = arena_copy(arena, buf_bytes(&text));
     buf_release(&text);
     return out;
 }
@@ -236,7 +235,18 @@ int64_t errors_fault_time(const struct flow_fault *fault)
     return fault->at->own_time ? fault->at->flow->now : batch_time(fault->batch, fault->row);
 }
 
-void errors_add_fault(struct errors *errors, const struct flow_fault *fault)
+static bool has_place(const struct flow_fault *fault)
+{
+    return fault->where && fault->where->line > 0;
+}
+
+static uint32_t line_of(const struct flow_fault *fault)
+{
+    return has_place(fault) ? fault->where->line : fault->at->line;
+}
+
+struct bytes errors_fault_message(const struct flow_fault *fault, bool with_values,
+                                  struct arena *arena)
 {
     static const char *const texts[] = {
         [FAULT_DIVIDE_BY_ZERO] = "division by zero",
@@ -250,20 +260,10 @@ void errors_add_fault(struct errors *errors, const struct flow_fault *fault)
             "the row exceeds the limit of 128 MiB of computed text, or 16 MiB in one value",
         [FAULT_BACKTRACKING] = "the pattern exceeds the limit on backtracking",
     };
-    const char *name = fault_name(fault->fault);
-    int64_t data_time = batch_time(fault->batch, fault->row);
-    int64_t time = errors_fault_time(fault);
-    bool has_place = fault->where && fault->where->line > 0;
-    uint32_t line = has_place ? fault->where->line : fault->at->line;
-    uint32_t column = has_place ? fault->where->column : 1;
-    tell_watcher(errors,
-                 (struct error_event){.time = time, .name = name, .fault = fault, .line = line});
-    if (!is_shown(errors, name, time)) {
-        return;
-    }
     char values[FAULT_TEXT_BYTES] = "";
     const struct faults *faults = &fault->at->faults; /* not those of aggregates' results */
-    if (fault->where && faults->kinds[fault->row] && faults->where[fault->row] == fault->where) {
+    if (with_values && fault->where && faults->kinds[fault->row] &&
+        faults->where[fault->row] == fault->where) {
         fault_describe(fault->where, fault->batch, fault->row, values);
     }
     const char *text = fault->lacks_time ? "the row has no time" : texts[fault->fault];
@@ -284,9 +284,23 @@ void errors_add_fault(struct errors *errors, const struct flow_fault *fault)
                        (double)fault->ahead_ms / MS_SECOND);
         text = late;
     }
-    struct bytes message = arena_format(&errors->texts, "line %u, column %u: %s%s%s", line, column,
-                                        text, values[0] ? ": " : "", values);
-    push(errors, time, name, message, row_text(&errors->texts, fault), fault->at->pump);
+    return arena_format(arena, "line %u, column %u: %s%s%s", line_of(fault),
+                        has_place(fault) ? fault->where->column : 1, text, values[0] ? ": " : "",
+                        values);
+}
+
+void errors_add_fault(struct errors *errors, const struct flow_fault *fault)
+{
+    const char *name = fault_name(fault->fault);
+    int64_t data_time = batch_time(fault->batch, fault->row);
+    int64_t time = errors_fault_time(fault);
+    tell_watcher(errors, (struct error_event){
+                             .time = time, .name = name, .fault = fault, .line = line_of(fault)});
+    if (!is_shown(errors, name, time)) {
+        return;
+    }
+    push(errors, time, name, errors_fault_message(fault, true, &errors->texts),
+         hex(&errors->texts, errors_fault_row(fault, &errors->texts)), fault->at->pump);
     if (!errors->texts.failed) {
         struct error_row *row = &errors->first->row;
         row->data_time = data_time;

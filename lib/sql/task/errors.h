@@ -36,6 +36,10 @@ void errors_add_record(struct errors *errors, const struct op *input,
 void errors_add_fault(struct errors *errors, const struct flow_fault *fault);
 /* The next errors are those of the record's next row. */
 void errors_next_row(struct errors *errors);
+/* The MESSAGE of its error, and the values of its row with commas between them. In the arena. */
+struct bytes errors_fault_message(const struct flow_fault *fault, bool with_values,
+                                  struct arena *arena);
+struct bytes errors_fault_row(const struct flow_fault *fault, struct arena *arena);
 /* The time that its error has. */
 int64_t errors_fault_time(const struct flow_fault *fault);
 

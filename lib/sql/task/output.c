@@ -165,3 +165,33 @@ bool output_admits(struct plan *plan, size_t stream, const struct batch *rows, s
     }
     return true;
 }
+
+void output_give_admitted(struct plan *plan, size_t stream, const struct batch *rows,
+                          void (*output)(void *context, size_t stream, const struct batch *rows),
+                          void *context)
+{
+    size_t refused = 0;
+    while (refused < rows->count && output_admits(plan, stream, rows, refused)) {
+        refused++;
+    }
+    if (refused == rows->count) {
+        if (output) {
+            output(context, stream, rows);
+        }
+        return;
+    }
+    AUTO(arena_release) struct arena arena = {0};
+    struct batch *rest = batch_new(&arena, rows->width);
+    if (arena.failed) {
+        flow_fail(&plan->flow, "out of memory");
+        return;
+    }
+    for (size_t row = 0; row < rows->count; row++) {
+        if (row < refused || (row > refused && output_admits(plan, stream, rows, row))) {
+            batch_copy_row(rows, row, rest, rest->count++, 0);
+        }
+    }
+    if (output && rest->count > 0 && !plan->flow.failed) {
+        output(context, stream, rest);
+    }
+}

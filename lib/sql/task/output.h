@@ -15,3 +15,8 @@ size_t output_write(const struct plan *plan, const struct plan_output *output,
 /* Whether the row fits into a record in each output of the stream. If not, it was reported to
  * flow.fault. */
 bool output_admits(struct plan *plan, size_t stream, const struct batch *rows, size_t row);
+
+/* Gives `output`, unless that is NULL, the rows that output_admits(). */
+void output_give_admitted(struct plan *plan, size_t stream, const struct batch *rows,
+                          void (*output)(void *context, size_t stream, const struct batch *rows),
+                          void *context);

@@ -36,6 +36,18 @@ struct record_parts *task_record_parts(const struct task_record *record, const s
     return room;
 }
 
+struct bytes task_rejection_reason(const struct task_rejection *rejection, bool with_values,
+                                   struct arena *arena)
+{
+    return rejection->error ? arena_copy(arena, bytes_of_string(rejection->error->text))
+                            : errors_fault_message(rejection->fault, with_values, arena);
+}
+
+struct bytes task_rejection_row(const struct task_rejection *rejection, struct arena *arena)
+{
+    return rejection->error ? bytes_of("", 0) : errors_fault_row(rejection->fault, arena);
+}
+
 void task_record_stamp(const struct task_record *record, struct batch *batch)
 {
     size_t row = batch->count, hidden = batch->width - 2;

@@ -39,42 +39,16 @@ struct task {
     int64_t settled_ms, settling_ms; /* of the last task_settle(), and of one under way or 0 */
     void (*output)(void *context, size_t stream, const struct batch *rows);
     void *context;
+    void (*on_rejection)(void *context, const struct task_rejection *rejection);
+    void *rejection_context;
 };
 
 /* ---- what operators say ---- */
 
-/* `refused` is the first row that fits into no record. */
-static void output_without(struct task *task, size_t stream, const struct batch *rows,
-                           size_t refused)
-{
-    AUTO(arena_release) struct arena arena = {0};
-    struct batch *rest = batch_new(&arena, rows->width);
-    if (arena.failed) {
-        flow_fail(&task->plan->flow, "out of memory");
-        return;
-    }
-    for (size_t row = 0; row < rows->count; row++) {
-        if (row < refused || (row > refused && output_admits(task->plan, stream, rows, row))) {
-            batch_copy_row(rows, row, rest, rest->count++, 0);
-        }
-    }
-    if (task->output && rest->count > 0 && !task->plan->flow.failed) {
-        task->output(task->context, stream, rest);
-    }
-}
-
 static void on_output(void *context, size_t stream, const struct batch *rows)
 {
     struct task *task = context;
-    size_t row = 0;
-    while (row < rows->count && output_admits(task->plan, stream, rows, row)) {
-        row++;
-    }
-    if (row < rows->count) {
-        output_without(task, stream, rows, row);
-    } else if (task->output) {
-        task->output(task->context, stream, rows);
-    }
+    output_give_admitted(task->plan, stream, rows, task->output, task->context);
 }
 
 /* An error counts before a position exactly if a snapshot there would not raise it again. */
@@ -88,6 +62,14 @@ static int64_t counting_time(const struct task *task, const struct flow_fault *f
     return time > task->settled_ms ? time : task->settled_ms;
 }
 
+static void tell_rejection(const struct task *task, int64_t counting_ms,
+                           struct task_rejection rejection)
+{
+    if (task->on_rejection && task->observer.on_event && counting_ms >= task->observer.from_ms) {
+        task->on_rejection(task->rejection_context, &rejection);
+    }
+}
+
 static void on_fault(void *context, const struct flow_fault *fault)
 {
     struct task *task = context;
@@ -97,6 +79,12 @@ static void on_fault(void *context, const struct flow_fault *fault)
     }
     task->counts.errors++;
     task_observer_tell(&task->observer, counting_time(task, fault), fault_name(fault->fault));
+    tell_rejection(
+        task, counting_time(task, fault),
+        (struct task_rejection){.name = fault_name(fault->fault),
+                                .time_ms = errors_fault_time(fault),
+                                .origin = fault->is_result ? 0 : fault->batch->origins[fault->row],
+                                .fault = fault});
     errors_add_fault(task->errors, fault);
 }
 
@@ -255,6 +243,11 @@ static void on_error(void *context, const struct record_error *error)
     struct feed *feed = context;
     feed->task->counts.errors++;
     task_observer_tell_read(&feed->task->observer, &feed->record, error->name);
+    if (feed->record.counted_ms == 0) {
+        tell_rejection(feed->task, feed->record.time_ms,
+                       (struct task_rejection){error->name, feed->record.time_ms,
+                                               feed->record.origin, error, NULL});
+    }
     const struct plan *plan = feed->task->plan;
     errors_add_record(feed->task->errors, plan->streams[plan->inputs[feed->number].stream].op,
                       error, feed->record.time_ms, feed->record.data);
@@ -586,6 +579,14 @@ struct task_counts task_counts(const struct task *task)
     struct task_counts counts = task->counts;
     counts.spilled_bytes = pager_spilled_bytes(&task->pager);
     return counts;
+}
+
+void task_watch_rejections(struct task *task,
+                           void (*watcher)(void *context, const struct task_rejection *rejection),
+                           void *context)
+{
+    task->on_rejection = watcher;
+    task->rejection_context = context;
 }
 
 struct errors *task_errors(struct task *task)

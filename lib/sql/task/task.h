@@ -9,6 +9,14 @@
 enum { TASK_MEMORY_DEFAULT = 256 * 1024 * 1024 };
 #define TASK_SCRATCH_DEFAULT (UINT64_C(16) << 30)
 
+/* Where its shard has a record. The task only passes it on. */
+struct record_position {
+    bool is_known;
+    uint32_t sub_sequence;
+    uint32_t size; /* of its data */
+    uint64_t offset;
+};
+
 /* A record of a stream. All is borrowed until task_settle(). */
 struct task_record {
     int64_t time_ms; /* when it arrived; must not go back, but behind task_turn() */
@@ -27,6 +35,7 @@ struct task_record {
     int64_t event_ms;
     /* Its shard was counted up to this later time, so no observer is told of it; 0: it was not. */
     int64_t counted_ms;
+    struct record_position position;
 };
 
 /* From a shard's first and last hash key, in decimal. False: they are no such range. */
@@ -69,6 +78,21 @@ static inline void task_observer_tell_read(const struct task_observer *observer,
     }
 }
 
+/* A record or a row that cannot be used. Borrowed for the call. */
+struct task_rejection {
+    const char *name; /* static */
+    int64_t time_ms;  /* these two: of its record, unless `origin` is 0 */
+    uint32_t origin;
+    const struct record_error *error; /* one of these is set */
+    const struct flow_fault *fault;
+};
+/* The message that the error stream has, in the arena. Without `with_values`, it quotes no other record
+ * than the rejected one. */
+struct bytes task_rejection_reason(const struct task_rejection *rejection, bool with_values,
+                                   struct arena *arena);
+/* The row's values, with commas between them; empty for a record. */
+struct bytes task_rejection_row(const struct task_rejection *rejection, struct arena *arena);
+
 /* What an application's windows may take. */
 struct task_limits {
     size_t memory;        /* bytes; 0: no limit */
@@ -110,6 +134,10 @@ bool task_wants_errors(const struct task *task);
 const char *task_failure(const struct task *task);
 struct task_counts task_counts(const struct task *task);
 void task_observe(struct task *task, struct task_observer observer);
+/* `watcher` gets the errors that the observer is told of, also beyond ERRORS_A_SECOND. */
+void task_watch_rejections(struct task *task,
+                           void (*watcher)(void *context, const struct task_rejection *rejection),
+                           void *context);
 struct errors *task_errors(struct task *task);
 int64_t task_time(const struct task *task); /* of the last record; INT64_MIN: there was none */
 
