@@ -412,7 +412,7 @@ tests:
         alertname: WeirFlowRejects
         exp_alerts:
           - exp_labels: {severity: warning, flow: delivery/d}
-            exp_annotations: {summary: delivery/d rejects much of its input, description: Run weirctl health.}
+            exp_annotations: {summary: delivery/d has rejected records, description: Run weirctl health.}
   - name: a CA expires
     interval: 1m
     input_series:

@@ -86,10 +86,10 @@ struct live {
     struct outputs *outputs;
     struct live_schemas schemas;
     struct rejections rejections; /* its plan is NULL if this task keeps none */
-    uint64_t growth_due_ms;   /* when its inputs are next looked at, by the steady clock */
-    int64_t reach_ms;         /* before options.resume_ms, of all windows together */
-    int64_t clock_offset_ms;  /* the cluster's time minus the steady clock; 0: unknown */
-    uint64_t position_due_ms; /* the next call of options.position, by the steady clock */
+    uint64_t growth_due_ms;       /* when its inputs are next looked at, by the steady clock */
+    int64_t reach_ms;             /* before options.resume_ms, of all windows together */
+    int64_t clock_offset_ms;      /* the cluster's time minus the steady clock; 0: unknown */
+    uint64_t position_due_ms;     /* the next call of options.position, by the steady clock */
     pthread_mutex_t lock;
     pthread_cond_t news;
     struct list arrived; /* under the lock */

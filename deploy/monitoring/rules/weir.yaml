@@ -299,12 +299,12 @@ groups:
           summary: "commits of Kafka's groups are throttled"
           description: 'They wait or fail, so their groups repeat more records after a restart.'
       - alert: WeirFlowRejects
-        # Way out: `weirctl health` gives the reason. Correct the flow or its input. See [counts](counts.md#findings).
+        # Way out: `weirctl rejected list` shows them. Retry or dismiss them. See [counts](counts.md#findings).
         expr: 'max by (flow) (weir_flow_unhealthy{reason="rejecting"})'
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.flow }} rejects much of its input'
+          summary: '{{ $labels.flow }} has rejected records'
           description: 'Run weirctl health.'
       - alert: WeirTableIsWrong
         # Way out: `weirctl health` names the field or the key, and the command that repairs the table. See [counts](counts.md#findings).
