@@ -288,7 +288,7 @@ def postgres():
 @pytest.mark.parametrize("kind", [Parquet, pytest.param(Partitions, marks=pytest.mark.main), Iceberg, Table, Warehouse, Search, Splunk, Endpoint,
                                   Function, Transformation, Centre])
 def test_each_record_arrives_or_is_kept(request, kind):
-    """Good, mixed and wholly bad batches, then a retry that fails again, and one that works."""
+    """Good, mixed and wholly bad batches, then a retry that fails again, and two that work."""
     to = kind(request).start()
     batches = [1, 2, 3], [4, BAD + 1, 5], [BAD + 2, BAD + 3], [6]
     for batch in batches:
@@ -300,7 +300,7 @@ def test_each_record_arrives_or_is_kept(request, kind):
         assert data_of(to.kept()) == [to.record(number) for number in bad]
         if not bad:
             return
-        assert {record["key"] for record in to.kept()} == {"the-key"}
+        assert {record["partition_key"] for record in to.kept()} == {"the-key"}
         to.retry(check=False)
     assert "sequence number" in counts_of(to.cluster, f"delivery/{to.name}")["reason"]
     assert SECRET not in to.public_texts()
@@ -308,6 +308,8 @@ def test_each_record_arrives_or_is_kept(request, kind):
         assert any(SECRET in record["reason"] for record in to.kept())
     if kind is not Warehouse:
         to.repair()
+        to.retry("--where", f"n = {BAD + 2}")
+        assert data_of(to.kept()) == [to.record(BAD + 1), to.record(BAD + 3)]
         to.retry()
         assert (sorted(to.arrived()), to.kept()) == (numbers, [])
 

@@ -154,11 +154,10 @@ static bool add_to_batch(void *context, uint64_t id, const Weir__RejectedRecord 
     return true;
 }
 
-static enum ending store_note(struct work *w, struct batch *b)
+/* No other batch has its origin: records that fail again get new ids. */
+static void complete_note(struct batch *b, const Weir__RejectedStore *store)
 {
-    AUTO(arena_release) struct arena arena = {0};
-    const Weir__RejectedStore *store = w->retrying->store;
-    uint8_t digest[SHA256_BYTES], text[NOTE_BYTES], number[8];
+    uint8_t digest[SHA256_BYTES], number[8];
     struct sha256 hash = sha256_begin();
     const uint64_t head[] = {store->owner, store->id, first_of(b)->rejected_ms};
     for (size_t i = 0, heads = sizeof(head) / sizeof(head[0]); i < heads + b->count; i++) {
@@ -168,6 +167,12 @@ static enum ending store_note(struct work *w, struct batch *b)
     sha256_end(&hash, digest);
     b->note.origin = get_u64(digest);
     b->note.last = b->ids[b->count - 1];
+}
+
+static enum ending store_note(struct work *w, const struct batch *b)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    uint8_t text[NOTE_BYTES];
     write_note(&b->note, text);
     const struct bytes note = bytes_of(text, sizeof(text));
     Weir__RejectedReply *reply = NULL;
@@ -299,6 +304,9 @@ static enum ending send_until_done(struct work *w, const struct batch *b, struct
 static enum ending deliver_records(struct work *w, struct batch *b, struct plan *plan, uint32_t run)
 {
     struct retrying *r = w->retrying;
+    if (!b->is_noted) {
+        complete_note(b, r->store);
+    }
     AUTO(bundle_release) struct bundle bundle = {0};
     const struct second_try second_try = {.store = r->store, .records = b->records};
     AUTO(transfer_release)

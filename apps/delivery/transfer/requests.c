@@ -454,7 +454,7 @@ static bool give_way(const struct sending *s, enum status status, const char *wh
             "the table may have a batch that went to the backup; compare them before a redrive");
     }
     if (s->transfer->lane != NULL) {
-        lane_tell(s->transfer->lane, why);
+        lane_tell(s->transfer->lane, is_too_large ? "" : why);
     }
     return true;
 }
