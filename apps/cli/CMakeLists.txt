@@ -32,13 +32,14 @@ weir_library(client_program
             data/decoder.c data/pick.c data/print.c data/input.c data/file_input.c data/put.c data/range.c data/tail.c data/dev.c data/worker.c
             queue/admin.c queue/bench.c queue/describe.c queue/inspect.c queue/ledgers.c queue/print.c queue/receive.c
             queue/redrive.c queue/give_up.c queue/send.c queue/work.c
+            rejected/change.c rejected/list.c rejected/search.c
             sql/applications.c sql/forecast.c sql/sql.c sql/sql_control.c sql/sql_import.c sql/sql_inspect.c
             sql/sql_list.c sql/sql_live.c sql/sql_prompt.c sql/sql_show.c usage/command.c usage/report.c
             delivery/delivery.c delivery/delivery_schema.c delivery/delivery_show.c delivery/delivery_target.c
             delivery/delivery_invoke.c delivery/delivery_tools.c delivery/delivery_update.c delivery/target_options.c topic/topic.c
             topic/bulk.c topic/call.c topic/manage.c topic/publish.c cluster/space.c
     LINK access archive aws oidc ${CMAKE_DL_LIBS} lib_kafka_topic status cli_dev iam iam_rights client_cli client_multilang client_upgrade weir_client
-         analytics_live analytics_definition analytics_configuration analytics_prepare analytics_stated analytics_tables delivery_spec record_details record_search registry topics usage_prices)
+         analytics_live analytics_definition analytics_configuration analytics_prepare analytics_stated analytics_tables delivery_spec record_details record_search registry rejected topics usage_prices)
 # No file of a command can print users' text raw by leaving out a header.
 foreach(target IN ITEMS client_cli cli_dev client_program)
     target_compile_options(${target} PRIVATE -include apps/cli/common/print.h)

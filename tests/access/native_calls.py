@@ -180,6 +180,12 @@ def deliveries():
     yield change(f"{update} staged_delivery {staged}", "PUT /deliveries/{staged_delivery} interval=7s", lookups=DESCRIBE)
     yield look("firehose_DescribeDeliveryStream delivery", "weirctl delivery list", "GET /deliveries", "GET /search q={delivery}", shows="{delivery}")
     yield look("firehose_DescribeDeliveryStream delivery", "weirctl delivery describe {delivery}", "GET /deliveries/{delivery}")
+    rejected, rejecting = "kinesis_GetRecords stream", {"given": "rejecting_delivery", "is_released": False}
+    yield look(rejected, "weir rejected list --stream {stream}", "GET /rejected stream={stream} count=1", shows="secret", **rejecting)
+    yield change(f"{rejected}; weir_RunDelivery rejecting_delivery", "weir rejected dismiss --stream {stream}",
+                 "POST /rejected/dismiss stream={stream}", **rejecting)
+    yield change(f"{rejected}; weir_RunDelivery rejecting_delivery", "weir rejected retry --stream {stream} --no-wait",
+                 "POST /rejected/retry stream={stream} no_wait=true", changes=None, **rejecting)
     yield change("weir_PauseDelivery delivery", "weirctl delivery pause {delivery}", "POST /deliveries/{delivery}/pause")
     yield change(f"weir_RunDelivery delivery {uses}", "weirctl delivery rewind {delivery} --from latest", "POST /deliveries/{delivery}/rewind from=latest")
     yield change(f"weir_RunDelivery delivery {uses}", "weirctl delivery test {delivery}", "POST /deliveries/{delivery}/test",

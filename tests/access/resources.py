@@ -414,6 +414,15 @@ class Scene(contextlib.ExitStack):
     staged_delivery = resource("DELIVERY", lambda self: self.create_delivery(
         "--stream {stream} --target {redshift} --table t --backup {store} --backup-bucket raw"))
     table_delivery = resource("DELIVERY", lambda self: self.create_delivery("--stream {stream} --target {catalog} --table db.t"))
+
+    @resource("DELIVERY")
+    def rejecting_delivery(self):
+        """Its state is its rejected records."""
+        delivery = self.create_delivery("--stream {stream} --target {target} --interval 0ms --partition k=.none --prefix !{{partitionKeyFromQuery:k}}/")
+        delivery.state = lambda: self.run(f"weir rejected list --delivery {delivery}")
+        wait_for("a rejected record", 60, delivery.state)
+        return delivery
+
     from_stream = value(lambda self: {"KinesisStreamARN": self.stream.arn, "RoleARN": self.target_role.arn})
 
     def create_firehose(self, **source):

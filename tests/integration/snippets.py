@@ -161,6 +161,8 @@ TYPED = [
     Typed("docs/operating/usage.md", "weirctl team set shop", "shop +stream/shop-orders"),
     Typed("docs/operating/usage.md", "weirctl usage --month last", '"shop","stream","stream/shop-orders"'),
     Typed("docs/operating/usage.md", "currency,EUR", "COST EUR", run="weirctl usage --prices typed"),
+    Typed("docs/using/rejected-records.md", "mkdir"),
+    Typed("docs/using/rejected-records.md", "weir rejected list", settles=True),
     Typed("docs/using/queues.md", "weir queue create failed"),
     Typed("docs/using/queues.md", "weir queue peek failed", ready="weir queue peek failed | grep broken"),
     Typed("docs/using/sns.md", "import", run=PYTHON),

@@ -137,7 +137,8 @@ bool pick_wants(const struct program *program, struct pick *pick,
     }
     *out = pick->decoding == DECODE_NEVER ? shown_as_stored(record, details)
                                           : decoder_show(&pick->decoder, record, details);
-    if (out->problem != NULL && (*code = report_problem(program, pick, out)) != EXIT_CODE_OK) {
+    if (out->problem != NULL && !pick->leaves_problems &&
+        (*code = report_problem(program, pick, out)) != EXIT_CODE_OK) {
         return false;
     }
     if (!has_key && !has_partition_key(&out->readable, pick->key)) {

@@ -20,7 +20,8 @@ struct pick {
     /* Scripts get stored bytes unless they ask, but a condition always sees decoded fields. */
     enum { DECODE_NEVER, DECODE_TO_MATCH, DECODE_FOR_TERMINAL, DECODE_AS_ASKED } decoding;
     struct decoder decoder;
-    bool has_warned; /* of a record that is not decoded */
+    bool has_warned;      /* of a record that is not decoded */
+    bool leaves_problems; /* to the caller, who finds them in the shown record, wanted or not */
 };
 
 /* From the command's options, which it borrows. INVALID with a sentence. */

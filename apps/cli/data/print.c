@@ -3,6 +3,17 @@
 #include "apps/cli/data/worker.h"
 #include "base/text.h"
 
+void print_text_or_base64(struct json *json, const char *name, struct bytes value)
+{
+    char other[32];
+    if (utf8_is_valid(value)) {
+        json_text(json, name, value);
+    } else {
+        (void)snprintf(other, sizeof(other), "%s_base64", name);
+        json_base64(json, other, value);
+    }
+}
+
 void print_record_members(struct json *json, const char *stream, const char *shard,
                           const struct weir_read_record *record)
 {
@@ -23,11 +34,7 @@ void print_record_members(struct json *json, const char *stream, const char *sha
         json_base64(json, "partition_key_base64", key);
     }
     json_number(json, "arrival_ms", record->position.arrival_ms);
-    if (utf8_is_valid(data)) {
-        json_text(json, "data", data);
-    } else {
-        json_base64(json, "data_base64", data);
-    }
+    print_text_or_base64(json, "data", data);
 }
 
 void print_record(struct json *json, const char *stream, const char *shard,

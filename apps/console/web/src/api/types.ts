@@ -87,6 +87,7 @@ export type Column = { name: string; type: string };
 export type SqlApps = { applications: SqlApp[] };
 export type SqlApp = { name: string; state: string; version: number; records: number; errors: number; gaps: number; rows_put: number; behind_s: number; trouble: string; counts: FlowCounts | null };
 export type SqlText = { sql: string; reads: string[]; /** streams */ writes: string[] };
+export type Rejected = { id: string; kind: "delivery" | "sql"; flow: string; input?: string; code: string; reason: string; rejected_ms: number; arrival_ms: number; data?: string; data_base64?: string; decoding_problem?: string; stream?: string; shard?: string; offset?: number; sequence_number?: string; sub_sequence?: number; partition_key?: string; partition_key_base64?: string; details?: RecordDetails; queue?: string; message_id?: string; group?: string; attributes?: Record<string, Attribute> };
 export type Queues = Paged & { queues: QueueRow[] };
 export type QueueRow = { name: string; kind: "standard" | "fifo" | "stream"; dead_letter_queue?: string; visible: number | null; visible_is_upper_bound: boolean; in_flight: number | null; delayed: number | null; dead: number | null; /** all but `in_flight` */ counts_are_estimates: boolean; /** when the oldest message was sent; 0: there is none */ oldest_ms: number | null };
 export type Queue = QueueRow & { bytes: number | null; created_ms: number; visibility_s: number; wait_s: number; max_receives: number; retention_s?: number; delay_s?: number; keep_s?: number; max_message_bytes?: number; content_deduplication?: boolean; none_ready?: string; groups: Group[]; redrives: Redrive[] };
@@ -224,6 +225,9 @@ export interface Routes {
   "POST /sql/apps/:name/stop": { path: { name: string }; params: Record<never, never>; reply: Envelope & Done };
   "POST /sql/apps/:name/start": { path: { name: string }; params: { from?: string }; reply: Envelope & Done };
   "DELETE /sql/apps/:name": { path: { name: string }; params: Record<never, never>; reply: Envelope & Done };
+  "GET /rejected": { path: Record<never, never>; params: { delivery?: string; sql?: string; stream?: string; queue?: string; where?: string; match?: string; key?: string; code?: string; id?: string; count: number }; reply: Envelope & { items: Rejected[]; total: number } };
+  "POST /rejected/retry": { path: Record<never, never>; params: { delivery?: string; sql?: string; stream?: string; queue?: string; where?: string; match?: string; key?: string; code?: string; id?: string; no_wait?: boolean }; reply: Envelope & Done };
+  "POST /rejected/dismiss": { path: Record<never, never>; params: { delivery?: string; sql?: string; stream?: string; queue?: string; where?: string; match?: string; key?: string; code?: string; id?: string }; reply: Envelope & Done };
   "GET /queues": { path: Record<never, never>; params: { q?: string; dead_letter_queue?: string; limit?: number; cursor?: string }; reply: Envelope & Queues };
   "GET /queues/:queue": { path: { queue: string }; params: Record<never, never>; reply: Envelope & Queue };
   "GET /queues/:queue/messages": { path: { queue: string }; params: { count: number; state?: "ready" | "in-flight" | "delayed" | "dead"; group?: string; match?: string }; reply: Envelope & { items: Message[]; total: number } };
@@ -311,6 +315,8 @@ export const commands = {
   "POST /sql/apps/:name/stop": "weirctl sql stop {name}",
   "POST /sql/apps/:name/start": "weirctl sql start {name}",
   "DELETE /sql/apps/:name": "weirctl sql delete {name}",
+  "POST /rejected/retry": "weir rejected retry",
+  "POST /rejected/dismiss": "weir rejected dismiss",
   "POST /queues": "weir queue create {name}",
   "PUT /queues/:queue": "weir queue update {queue}",
   "POST /queues/:queue/redrive": "weir queue redrive {queue} --no-wait",

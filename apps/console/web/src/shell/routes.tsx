@@ -10,6 +10,7 @@ import { MapPage } from "@/pages/map/MapPage";
 import { OverviewPage } from "@/pages/overview/OverviewPage";
 import { QueuePage } from "@/pages/queues/QueuePage";
 import { QueuesPage } from "@/pages/queues/QueuesPage";
+import { RejectedPage } from "@/pages/rejected/RejectedPage";
 import { SqlPage } from "@/pages/sql/SqlPage";
 import { StreamPage } from "@/pages/streams/StreamPage";
 import { StreamsPage } from "@/pages/streams/StreamsPage";
@@ -36,6 +37,8 @@ export function CurrentPage() {
       return name ? <ConsumerPage key={name} name={name} /> : <ConsumersPage />;
     case "deliveries":
       return name ? <DeliveryPage key={name} name={name} /> : <DeliveriesPage />;
+    case "rejected":
+      return <RejectedPage />;
     case "sql":
       return <SqlPage tab={name} />;
     case "cluster":

@@ -3,6 +3,7 @@ import { ONCE, SLOW, useApi } from "@/api/useApi";
 import { bytes, count, duration, plural } from "@/lib/format";
 import { navigate } from "@/lib/router";
 import { useClock } from "@/lib/time";
+import { RejectedLink } from "@/pages/rejected/RejectedLink";
 import { Action, POSITION_HINT, showOutput } from "@/ui/Action";
 import { Field } from "@/ui/Field";
 import { Figure } from "@/ui/Figure";
@@ -153,7 +154,7 @@ export function DeliveryPage({ name }: { name: string }) {
                 note={bytes(reported(delivery, "object_bytes"))}
               />
             </div>
-            <Card title="Records since its creation">
+            <Card title="Records since its creation" aside={<RejectedLink of="delivery" name={name} />}>
               <Outcomes counts={delivery.counts} />
             </Card>
             <Settings delivery={delivery} />

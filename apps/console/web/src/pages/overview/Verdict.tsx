@@ -2,6 +2,7 @@ import { health } from "@/api/live";
 import { pageOf } from "@/api/subjects";
 import { type Cluster, commands, type Finding } from "@/api/types";
 import { plural } from "@/lib/format";
+import { withQuery } from "@/lib/router";
 import { useStore } from "@/lib/store";
 import { sentence, visible } from "@/lib/text";
 import { BalanceLeaders, ConsentFailover, Drain, Rebalance, Replace } from "@/pages/cluster/actions";
@@ -28,7 +29,11 @@ function Remedy({ finding: { code, what_to_do, command, subject, since_ms } }: {
     <>
       <p className="muted">
         Seen since <Time ms={since_ms} />. {advice && sentence(advice)}{" "}
-        <Link to={pageOf(subject.kind, subject.name)}>Show {visible(subject.name) || "details"}</Link>
+        {command?.includes(" rejected list ") ? (
+          <Link to={withQuery("/rejected", { [subject.kind]: subject.name })}>Show its rejected records</Link>
+        ) : (
+          <Link to={pageOf(subject.kind, subject.name)}>Show {visible(subject.name) || "details"}</Link>
+        )}
       </p>
       {command && (
         <div className="row">

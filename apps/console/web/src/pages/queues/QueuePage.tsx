@@ -3,6 +3,7 @@ import type { Group, Queue, QueueRow } from "@/api/types";
 import { ONCE, SLOW, useApi } from "@/api/useApi";
 import { bytes, count, duration, isKnown, rate } from "@/lib/format";
 import { humanize, sentence } from "@/lib/text";
+import { RejectedLink } from "@/pages/rejected/RejectedLink";
 import { Figure, Meter } from "@/ui/Figure";
 import { type HistoryChart, HistoryCharts } from "@/ui/History";
 import { Card, Facts, Page } from "@/ui/Layout";
@@ -116,6 +117,7 @@ export function QueuePage({ name }: { name: string }) {
   const actions = queue && (
     <>
       {(queue.kind === "stream" || sources?.length !== 0 || queue.redrives.length > 0) && <Redrive queue={queue} />}
+      {queue.kind !== "stream" && <RejectedLink of="queue" name={name} />}
       <Replay queue={queue} />
       <PurgeAndDelete queue={queue} />
       {queue.kind !== "stream" && <Send queue={queue} />}

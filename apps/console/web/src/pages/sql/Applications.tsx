@@ -6,6 +6,7 @@ import { count, duration } from "@/lib/format";
 import { useParam, withQuery } from "@/lib/router";
 import { useStore } from "@/lib/store";
 import { humanize, sentence } from "@/lib/text";
+import { RejectedLink } from "@/pages/rejected/RejectedLink";
 import { Action } from "@/ui/Action";
 import { Card, Empty, Facts } from "@/ui/Layout";
 import { Link } from "@/ui/Link";
@@ -72,6 +73,7 @@ function ApplicationPanel({ app, onClose }: { app: SqlApp; onClose(): void }) {
             Edit
           </Link>
         )}
+        <RejectedLink of="sql" name={name} />
         <Action {...action("Delete")} route="DELETE /sql/apps/:name" confirm={name} onDone={onClose}>
           <p>This deletes its SQL and its position. The rows that it has written stay.</p>
         </Action>

@@ -6,6 +6,7 @@ import { withQuery } from "@/lib/router";
 import { ConsumerList } from "@/pages/consumers/ConsumersPage";
 import { PutRecord } from "@/pages/records/PutRecord";
 import { RecordsTab } from "@/pages/records/RecordsTab";
+import { RejectedLink } from "@/pages/rejected/RejectedLink";
 import { ShardsTab } from "@/pages/shards/ShardsTab";
 import { selectAll } from "@/pages/sql/draft";
 import { Icon } from "@/ui/Icon";
@@ -63,6 +64,7 @@ export function StreamPage({ name, tab }: { name: string; tab: string }) {
   const stream = useApi("GET /streams/:stream", { stream: name });
   const actions = (
     <>
+      <RejectedLink of="stream" name={name} />
       <Link className="button" to={withQuery("/sql", { sql: selectAll(name) })}>
         <Icon name="sql" />
         Query
