@@ -177,7 +177,7 @@ PUBLIC = ("lib/serde/framed.h", "lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/
           "apps/analytics/schedule/coordinator.h", "apps/analytics/schedule/shares.h", "apps/worker/turnstile.h",
           "apps/delivery/window/precedence.h",
           "client/admin/stream_details.h", "client/queue/on_behalf.h", "client/producer/marks.h", "client/producer/strict.h",
-          "client/producer/stall.h",
+          "client/producer/stall.h", "client/producer/transcode.h",
           "client/admin/app_group.h", "client/admin/stream_key.h", "client/admin/stream_history.h", "client/consumer/memo.h", "lib/function/attempt.h",
           "client/admin/audit.h", "client/admin/token.h", "client/admin/whole.h", "client/admin/kafka_groups.h", "lib/team/stream_limits.h",
           "broker/stream/api/ordered.h", "broker/stream/shard/ordinals.h",

@@ -153,7 +153,7 @@ void encode_batch(struct encoder *encoder, const struct encoding *encoding,
     const struct batch_builder *from = gathered;
     struct encoded encoded = {0};
     bool aggregated = false;
-    if (encoding->aggregate_bytes > 0 && gathered->count > 1) {
+    if (encoding->transcode == NULL && encoding->aggregate_bytes > 0 && gathered->count > 1) {
         aggregated =
             aggregate(encoder, encoding->aggregate_bytes, gathered, &encoded) == STATUS_OK &&
             encoded.count < gathered->count;
@@ -163,7 +163,12 @@ void encode_batch(struct encoder *encoder, const struct encoding *encoding,
     } else {
         forget_aggregation(gathered, &encoded);
     }
-    bool compressed = encoding->codec != CODEC_NONE &&
+    if (encoding->transcode != NULL) {
+        CHECK(add_room_for_header(&encoded.bytes) == STATUS_OK); /* it has no other form */
+        encoding->transcode(payload_of(gathered), encoding->codec != CODEC_NONE, &encoded.bytes);
+        encoded.codec = CODEC_KAFKA;
+    }
+    bool compressed = encoding->transcode == NULL && encoding->codec != CODEC_NONE &&
                       compress(encoder, encoding->codec, payload_of(from), &encoded) == STATUS_OK;
     if (aggregated && !compressed) {
         encoded.bytes = encoder->records.buf; /* with a header's room */

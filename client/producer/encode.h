@@ -11,6 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "client/producer/transcode.h"
 #include "proto/codec/codec.h"
 #include "proto/wire/batch.h"
 #include "proto/wire/kpl.h"
@@ -22,7 +23,8 @@ enum {
 
 struct encoding {
     enum codec codec;
-    size_t aggregate_bytes; /* of one aggregated record; 0: none is made */
+    size_t aggregate_bytes;           /* of one aggregated record; 0: none is made */
+    producer_transcode_fn *transcode; /* NULL: the records stay libweir's */
 };
 
 /* Kept between batches. Zeroed it is ready. */

@@ -39,6 +39,14 @@ void producer_make_strict(struct weir_producer *producer)
     producer->is_strict = true;
 }
 
+void producer_transcode(struct weir_producer *producer, producer_transcode_fn *transcode)
+{
+    CHECK(producer->has_identity);
+    (void)pthread_mutex_lock(&producer->lock);
+    producer->encoding.transcode = transcode;
+    (void)pthread_mutex_unlock(&producer->lock);
+}
+
 bool lane_is_quiet(const struct lane *lane)
 {
     return delivery_idle(&lane->delivery) && lane->delivery.on_its_way == 0;

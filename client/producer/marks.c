@@ -47,6 +47,32 @@ struct weir_mark marks_highest(const struct weir_producer *producer)
     return producer->highest;
 }
 
+static bool is_marked(const struct weir_producer *producer, struct hash_range range)
+{
+    for (uint32_t i = 0; i < producer->mark_count; i++) {
+        if (hash_range_has(producer->marks[i].range, range.first) &&
+            hash_range_has(producer->marks[i].range, range.last)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool marks_lowest(struct weir_producer *producer, struct weir_mark *out)
+{
+    *out = producer->highest;
+    for (uint32_t i = 0; i < producer->mark_count; i++) {
+        *out = compare(producer->marks[i].mark, *out) < 0 ? producer->marks[i].mark : *out;
+    }
+    bool has_all = true;
+    (void)pthread_mutex_lock(&producer->lock);
+    for (uint32_t i = 0; i < producer->route_count && has_all; i++) {
+        has_all = is_marked(producer, producer->routes[i].range);
+    }
+    (void)pthread_mutex_unlock(&producer->lock);
+    return has_all;
+}
+
 static void ask(struct marks_reading *reading);
 
 static void finish(struct marks_reading *reading, enum status status, const char *text)

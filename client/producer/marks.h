@@ -10,3 +10,7 @@ bool marks_are_older(const struct weir_producer *producer, const struct weir_rec
 
 /* The highest mark of its identity in any shard when it was opened; zeroed: there was none. Any thread. */
 struct weir_mark marks_highest(const struct weir_producer *producer);
+
+/* The lowest of those marks. Returns whether each shard that takes records had one, or a parent of it. Any
+ * thread. */
+bool marks_lowest(struct weir_producer *producer, struct weir_mark *out);

@@ -1,6 +1,8 @@
 #include "controller/active/breaks.h"
 
+#include "base/cleanup.h"
 #include "base/stream_name.h"
+#include "lib/delivery/spec/spec.h"
 #include "lib/iam/github.h"
 #include "lib/iam/rights/rights.h"
 
@@ -56,6 +58,42 @@ void compressed_encryption_breaks(struct controller *c, struct breaks *found)
                 "something of its records. If the disks have room for it uncompressed, "
                 "set kinesis-compression = unencrypted on the brokers");
         }
+    }
+}
+
+static void add_edge_delivery(struct controller *c, const char *name, const struct spec *spec,
+                              struct breaks *found)
+{
+    struct db_stream source;
+    const Weir__StreamAttributes *a =
+        db_stream_find(c->db, spec->source, &source) ? watch_attributes(c->watch, source.id) : NULL;
+    if (spec->metadata[0] != '\0') {
+        breaks_add(found, "delivery", name,
+                   "it will wait, because another cluster gets every record as it is; remove its "
+                   "--metadata with weirctl delivery update");
+    } else if (a != NULL && a->kafka != NULL) {
+        breaks_add(
+            found, "delivery", name,
+            "it will copy Kafka's keys, headers, create times and tombstones, and wait until "
+            "the cluster of target %s can take them; finish that cluster's upgrade first",
+            spec->target);
+    }
+}
+
+void edge_delivery_breaks(struct controller *c, struct breaks *found)
+{
+    struct spec *spec = arena_take(found->arena, sizeof(*spec));
+    Weir__Definition *row = spec == NULL ? NULL : db_definition_next(c->db, SPEC_KIND, "");
+    while (row != NULL) {
+        AUTO(buf_release) struct buf body = {0};
+        if (db_definition_body_get(c->db, row->id, row->version, &body) &&
+            spec_parse(buf_bytes(&body), spec, &(struct error){0}) == STATUS_OK &&
+            spec->into[0] != '\0') {
+            add_edge_delivery(c, row->name, spec, found);
+        }
+        Weir__Definition *next = db_definition_next(c->db, SPEC_KIND, row->name);
+        weir__definition__free_unpacked(row, NULL);
+        row = next;
     }
 }
 

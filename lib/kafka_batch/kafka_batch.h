@@ -137,8 +137,8 @@ struct record kafka_record_convert(const struct kafka_record *record, struct kaf
 
 /* ---- building, for Kafka's readers ---- */
 
-/* An uncompressed batch at the end of `out`, whose records have one create time and no headers. The
- * caller sets the first five fields and zeroes the others. */
+/* A batch at the end of `out`. `time_ms` is both its base time and its greatest time. The caller sets the
+ * first five fields and zeroes the others. */
 struct kafka_builder {
     struct buf *out;
     uint64_t base_offset;
@@ -147,11 +147,18 @@ struct kafka_builder {
     bool uses_append_time;
     uint32_t count;
     size_t begin; /* of the batch in `out` */
+    enum kafka_compression compression;
 };
 
 /* A key or value without `data` is null. NO_MEMORY: builder and buffer are as before. */
 NODISCARD enum status kafka_builder_add(struct kafka_builder *b, struct bytes key,
                                         struct bytes value);
+
+/* The same for a record with its own time and headers. kafka_payload_make() corrects the greatest time. */
+NODISCARD enum status kafka_builder_add_record(struct kafka_builder *b,
+                                               const struct kafka_record *record);
+/* After the last record: compresses them with zstd, unless they do not shrink or memory lacks. */
+void kafka_builder_compress(struct kafka_builder *b);
 
 /* Completes the header. Without records nothing is written. */
 void kafka_builder_finish(struct kafka_builder *b);

@@ -1,4 +1,6 @@
 /* The stored payload, its copy for a Fetch, and new batches. */
+#include <zstd.h>
+
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "base/minmax.h"
@@ -89,28 +91,58 @@ static uint8_t *put_nullable(uint8_t *at, struct bytes nullable)
     return at + nullable.size;
 }
 
-enum status kafka_builder_add(struct kafka_builder *b, struct bytes key, struct bytes value)
+enum status kafka_builder_add_record(struct kafka_builder *b, const struct kafka_record *record)
 {
+    enum { TIME_AND_HEADERS_BYTES_MAX = 16 };
+    const struct bytes key = record->key, value = record->value, headers = record->headers;
     const size_t header = b->count == 0 ? KAFKA_BATCH_HEADER_BYTES : 0;
     enum status status =
-        buf_reserve(b->out, header + KAFKA_RECORD_OVERHEAD_MAX + key.size + value.size);
+        buf_reserve(b->out, header + KAFKA_RECORD_OVERHEAD_MAX + TIME_AND_HEADERS_BYTES_MAX +
+                                key.size + value.size + headers.size);
     if (status != STATUS_OK) {
         return status;
     }
     if (b->count == 0) {
         b->begin = b->out->size;
     }
-    const uint64_t delta = zigzag(b->count);
-    const size_t size = 3 + varint_bytes(delta) + varint_bytes(length_of(key)) + key.size +
-                        varint_bytes(length_of(value)) + value.size;
+    const uint64_t time = zigzag((int64_t)((uint64_t)record->time_ms - b->time_ms));
+    const uint64_t delta = zigzag(b->count), header_count = zigzag(record->header_count);
+    const size_t size = 1 + varint_bytes(time) + varint_bytes(delta) +
+                        varint_bytes(length_of(key)) + key.size + varint_bytes(length_of(value)) +
+                        value.size + varint_bytes(header_count) + headers.size;
     uint8_t *at = put_varint(b->out->data + b->out->size + header, zigzag((int64_t)size));
     *at++ = 0; /* attributes */
-    *at++ = 0; /* time delta */
-    at = put_nullable(put_nullable(put_varint(at, delta), key), value);
-    *at++ = 0; /* headers */
-    b->out->size = (size_t)(at - b->out->data);
+    at = put_nullable(put_nullable(put_varint(put_varint(at, time), delta), key), value);
+    at = put_varint(at, header_count);
+    if (headers.size > 0) {
+        memcpy(at, headers.data, headers.size);
+    }
+    b->out->size = (size_t)(at - b->out->data) + headers.size;
     b->count++;
     return STATUS_OK;
+}
+
+enum status kafka_builder_add(struct kafka_builder *b, struct bytes key, struct bytes value)
+{
+    const struct kafka_record record = {.key = key, .value = value, .time_ms = (int64_t)b->time_ms};
+    return kafka_builder_add_record(b, &record);
+}
+
+void kafka_builder_compress(struct kafka_builder *b)
+{
+    enum { LEVEL = 1 };
+    CHECK(b->count > 0 && b->compression == KAFKA_UNCOMPRESSED);
+    const size_t begin = b->begin + KAFKA_BATCH_HEADER_BYTES, plain_bytes = b->out->size - begin;
+    if (buf_reserve(b->out, plain_bytes) != STATUS_OK) {
+        return;
+    }
+    uint8_t *records = b->out->data + begin;
+    size_t size = ZSTD_compress(records + plain_bytes, plain_bytes, records, plain_bytes, LEVEL);
+    if (!ZSTD_isError(size)) {
+        memcpy(records, records + plain_bytes, size);
+        b->out->size = begin + size;
+        b->compression = KAFKA_ZSTD;
+    }
 }
 
 static void put_header(const struct kafka_builder *b, uint32_t offsets)
@@ -121,7 +153,8 @@ static void put_header(const struct kafka_builder *b, uint32_t offsets)
     put_be32(at + AT_LENGTH, (uint32_t)(size - AT_LEADER_EPOCH));
     put_be32(at + AT_LEADER_EPOCH, b->leader_epoch);
     at[AT_MAGIC] = MAGIC;
-    put_be16(at + AT_ATTRIBUTES, b->uses_append_time ? ATTRIBUTE_APPEND_TIME : 0);
+    put_be16(at + AT_ATTRIBUTES,
+             (uint16_t)(b->compression | (b->uses_append_time ? ATTRIBUTE_APPEND_TIME : 0)));
     put_be32(at + AT_LAST_DELTA, offsets - 1);
     put_be64(at + AT_BASE_TIME, b->time_ms);
     put_be64(at + AT_MAX_TIME, b->time_ms);

@@ -16,6 +16,8 @@ from harness.base import FAKETIME, Failed, wait_until
 from harness.clients import unique
 from harness.feeder import Feeder
 from harness.flows import counts_of, crash, expect_counts
+from harness.kafka_clients import Kafka
+from harness.kafka_partition import Partition
 from harness.network import HUB
 from markdown import blocks
 
@@ -24,19 +26,19 @@ BURST = 3000  # records; more than a producer has on its way
 TWICE = "may have stored records twice"
 
 
-def small_cluster(bin_dir, deliveries):
-    return Cluster(bin_dir, controllers=1, deliveries=deliveries, analysts=0, archivists=0, controller_settings=["lease-term=3s"])
+def small_cluster(bin_dir, deliveries, kafka=False):
+    return Cluster(bin_dir, controllers=1, deliveries=deliveries, analysts=0, archivists=0, kafka=kafka, controller_settings=["lease-term=3s"])
 
 
 @pytest.fixture(scope="module")
 def centre(bin_dir):
-    with small_cluster(bin_dir, 0) as running:
+    with small_cluster(bin_dir, 0, kafka=True) as running:
         yield running
 
 
 @pytest.fixture(scope="module")
 def edge(bin_dir):
-    with small_cluster(bin_dir, 2) as running:
+    with small_cluster(bin_dir, 2, kafka=True) as running:
         yield running
 
 
@@ -234,6 +236,76 @@ def test_a_restored_edge_loses_no_new_record(bin_dir, centre):
         wait_until(lambda: {n for numbers in link.arrived().values() for n in numbers} == set(range(link.count)), 90, link.problem, every=1)
 
 
+def kafka_batch(*records):
+    """Each is its create time, key, value and headers."""
+    from kafka.record.default_records import DefaultRecordBatchBuilder
+    builder = DefaultRecordBatchBuilder(2, 0, False, -1, -1, -1, 2**31 - 1)
+    for delta, record in enumerate(records):
+        builder.append(delta, *record)
+    return bytes(builder.build())
+
+
+@pytest.mark.parametrize(("is_topic", "compression"), [pytest.param(True, "zstd", marks=pytest.mark.main), (True, "none"), (False, "zstd")])
+def test_kafkas_records_arrive_whole(edge, centre, is_topic, compression):
+    link = Link(edge, centre, shards=1, starts=False)
+    for cluster in (edge, centre) if is_topic else (edge,):
+        cluster.run("weirctl", "stream", "kafka", link.name, "on")
+    records = [(5000, b"boiler", b"21.5" * 500, [("unit", b"celsius"), ("unit", b""), ("none", None)]), (7, b"pump", None, []), (9000, None, b"", []),
+               (1, b"", b"empty key", []), (2, b"\xff\x00", b"binary key", []), (3, b"k" * 2000, os.urandom(300_000), [("h", b"v" * 9000)])]
+    with Kafka.of(edge) as kafka:
+        Partition(kafka, kafka.wait_for_topic(link.name)).produce(kafka_batch(*records))
+    edge.run("weir", "put", link.name, "--key", "native", stdin="1\n2\n")
+    link.create("--compression", compression)
+
+    def whole(cluster):
+        rows = map(json.loads, cluster.run("weir", "get", link.name, "--from", "oldest", "--details", "--quiet").stdout.splitlines())
+        return [(row.get("partition_key"), row.get("data"), row.get("data_base64"), row["details"] | {"offset": None}) for row in rows]
+    wait_until(lambda: len(whole(centre)) == 8, 30, link.problem, every=0.5)
+    assert whole(centre) == whole(edge)
+    crash(centre, "broker-1", "broker-2", "broker-3")
+    edge.run("weir", "put", link.name, "--key", "native", stdin="3\n")
+    wait_until(lambda: len(whole(centre)) >= 9, 60, link.problem, every=0.5)
+    assert whole(centre) == whole(edge)
+    if is_topic:
+        with Kafka.of(centre) as kafka:
+            fetched = Partition(kafka, link.name).read()
+        assert [(record.timestamp, record.key, record.value, record.headers) for record in fetched[:6]] == records
+        assert [record.offset for record in fetched] == list(range(9))
+
+
+@pytest.mark.parametrize("is_idle", [True, False])
+def test_a_restored_centre_gets_again_what_it_has_lost(bin_dir, edge, is_idle):
+    """The lost records were sent by several leases, and by a shard that is split since."""
+    with archived(bin_dir, keep="24h") as archive:
+        centre = archive.cluster
+        link = Link(edge, centre)
+        if is_idle:
+            edge.run("weirctl", "stream", "kafka", link.name, "on")
+        centre.run("weirctl", "stream", "archive", link.into, "--allow-clear")
+        link.put(100)
+        link.expect_all()
+        wait_safe(archive)
+        for name in centre.workers("archivist"):
+            centre.local("kill", name)
+        for fault in lambda: crash(edge, "delivery-1", "delivery-2"), lambda: edge.run("weirctl", "stream", "reshard", link.name, "4"), lambda: None:
+            link.put(100)
+            link.expect_all()
+            fault()
+        expect_counts(edge, f"delivery/{link.name}", delivered=link.count)
+        lose(centre)()
+        if is_idle:
+            crash(edge, "delivery-1", "delivery-2")
+        else:
+            link.put(100)
+        fetch_state(archive)
+        restore(archive)
+        link.expect_all()
+        link.put(100)
+        link.expect_all()
+        expect_counts(edge, f"delivery/{link.name}", delivered=link.count)
+        assert "was recovered" in edge.log("delivery-1") + edge.log("delivery-2")
+
+
 def test_records_keep_their_bytes_and_keys(edge, centre):
     link = Link(edge, centre, shards=1)
     records = [("empty", b""), ("schlüssel", bytes(range(256))), ("line", b"a\n"), ("large", os.urandom(1000 * 1000))]
@@ -252,7 +324,7 @@ def test_each_mistake_is_named_and_loses_nothing(edge, centre):
     link = Link(edge, centre, starts=False)
     for options, said in [(("--split", "json"), "--split does not apply"), (("--retry", "1m"), "--retry does not apply"),
                           (("--delimiter", "none"), "--delimiter does not apply"), (("--no-ids",), "--no-ids does not apply"),
-                          (("--error-prefix", "bad/"), "--error-prefix does not apply"),
+                          (("--error-prefix", "bad/"), "--error-prefix does not apply"), (("--metadata", "k=key"), "--metadata does not apply"),
                           (("--compression", "gzip"), "zstd or none")]:
         assert said in link.create(*options, check=False).stderr
     assert "--into STREAM" in link.delivery("create", "--stream", link.name, "--target", link.name, check=False).stderr

@@ -251,7 +251,8 @@ struct lane {
     uint64_t first_arrival_ms;   /* Unix: of the open window's first record */
     uint64_t next_check_ms;      /* the arrival from which on a record may have another prefix */
     struct evaluator *evaluator; /* its thread's; NULL: none was needed */
-    uint32_t checks_left; /* its thread's: the frequent checks of the last commit to a table */
+    uint32_t checks_left;  /* its thread's: the frequent checks of the last commit to a table */
+    uint64_t watch_due_ms; /* steady: of destination.watch */
     uint64_t check_due_ms, checked_ms; /* steady */
     uint64_t checked_target_ms;        /* the target's changed_ms at the last check */
     struct plan *newest, *open_plan, *sent_plan;

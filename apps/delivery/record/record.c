@@ -416,6 +416,16 @@ static enum status add_decoded(const struct arrival *a, const struct record_deco
                                                       : split(a, decoded->value);
 }
 
+/* Whether its details say more than its partition key and its arrival time. */
+static bool has_own_details(const struct source_record *record, const struct item *item)
+{
+    const struct weir_record_details *d = record->details;
+    return d != NULL &&
+           (d->is_tombstone || d->header_count > 0 || d->created_ms != (int64_t)item->arrival_ms ||
+            (d->key != NULL && d->key_size == 0) ||
+            !bytes_equal(details_key(d), record->partition_key));
+}
+
 enum status record_add(const struct spec *spec, const struct columns *columns,
                        const struct source_record *record, const struct item *place,
                        struct bundle *bundle)
@@ -429,7 +439,8 @@ enum status record_add(const struct spec *spec, const struct columns *columns,
                               .key = record->key,
                               .bundle = bundle};
     /* A tombstone that is decoded later, after a correction or in a redrive, needs its key. */
-    bool keeps_details = spec_uses_details(spec) || record->decoded.failure != NULL;
+    bool keeps_details = spec_uses_details(spec) || record->decoded.failure != NULL ||
+                         (spec->into[0] != '\0' && has_own_details(record, item));
     enum status status = keeps_details && record->details != NULL
                              ? origin_keep(record->details, record->key.text, bundle, item)
                              : STATUS_OK;

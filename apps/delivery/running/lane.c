@@ -221,6 +221,10 @@ static void *run(void *context)
             results_prepare(lane);
             (void)pthread_mutex_lock(&lane->lock);
         }
+        bool watches = lane->newest->spec.into[0] != '\0' && !atomic_load(&lane->stop);
+        if (watches && clock_steady_ms() >= lane->watch_due_ms) {
+            lane_watch_target(lane, sink);
+        }
         struct window_input input = {.type = WINDOW_TICK};
         struct window_effect effect = window_step(&lane->window, clock_steady_ms(), &input);
         while (effect.order != WINDOW_WAIT) {
@@ -229,6 +233,7 @@ static void *run(void *context)
         }
         (void)pthread_cond_broadcast(&lane->news);
         uint64_t now = clock_steady_ms(), due = window_deadline(&lane->window);
+        due = watches ? min_u64(due, lane->watch_due_ms) : due;
         if (!lane->quit && due > now) {
             (void)clock_wait(&lane->news, &lane->lock,
                              clock_after_ms(due - now > LOOK_MS ? LOOK_MS : due - now));

@@ -36,6 +36,12 @@ bool lane_store_note(struct lane *lane, const struct window_note *note);
 void lane_settle(struct lane *lane, uint32_t ms);
 void lane_free(struct lane *lane);
 
+/* watch.c */
+
+/* On the lane's thread, between windows: calls destination.watch, and sets watch_due_ms. Called with the
+ * lock, which is free meanwhile. */
+void lane_watch_target(struct lane *lane, struct sink *sink);
+
 /* correct.c */
 
 /* All groups of the window that the lane sends. False: the shard is somebody else's. */

@@ -13,7 +13,7 @@
 #include "proto/route/kafka.h"
 #include "proto/wire/details.h"
 
-enum { AT_PAYLOAD_BYTES = 12, AT_FORMAT = 46 }; /* in a batch's header */
+enum { AT_PAYLOAD_BYTES = 12, AT_FORMAT = 46, AT_CODEC = 47 }; /* in a batch's header */
 enum { PART_BYTES_MIN = 1024 * 1024 };
 
 struct conversion {
@@ -26,14 +26,16 @@ struct conversion {
     struct kafka_link link;
 };
 
-/* Every read of every stream asks this, so it decodes no header. */
-static bool has_ordinals(const struct read_result *result)
+/* Every read of every stream asks this, so it decodes no header. A stream that is no topic has Kafka's
+ * batches, without ordinals, if another cluster has delivered them. */
+static bool needs_conversion(const struct read_result *result)
 {
     for (uint32_t i = 0; i < result->piece_count; i++) {
         const struct bytes piece = result->pieces[i];
         for (size_t at = 0; at + BATCH_HEADER_BYTES <= piece.size;
              at += BATCH_HEADER_BYTES + (size_t)get_u32(piece.data + at + AT_PAYLOAD_BYTES)) {
-            if (piece.data[at + AT_FORMAT] != BATCH_FORMAT) {
+            if (piece.data[at + AT_FORMAT] != BATCH_FORMAT ||
+                piece.data[at + AT_CODEC] == CODEC_KAFKA) {
                 return true;
             }
         }
@@ -221,7 +223,7 @@ enum status api_convert(struct api *api, struct shard *shard, const struct wish 
     if (wish->wants_details && !find_link(&c, shard->id, result)) {
         return STATUS_BUSY;
     }
-    if (wish->is_stored || !has_ordinals(result)) {
+    if (wish->is_stored || !needs_conversion(result)) {
         return STATUS_OK;
     }
     uint64_t stored_bytes = 0;

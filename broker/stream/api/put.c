@@ -8,6 +8,8 @@
 #include "broker/stream/history/meter.h"
 #include "broker/stream/quota/quota.h"
 #include "proto/net/flat.h"
+#include "proto/route/kafka.h"
+#include "proto/schema/command_version.h"
 #include "proto/wire/call_token.h"
 
 static void recycle(struct pending_put *p)
@@ -219,6 +221,55 @@ static const struct hash_range *range_for_ordinals(const struct api *api, const 
     return row == NULL ? NULL : &row->range;
 }
 
+/* ---- Kafka's records from another cluster ---- */
+
+static bool is_copied_from_kafka(struct bytes batch)
+{
+    enum { AT_CODEC = 47 };
+    return batch.size >= BATCH_HEADER_BYTES && batch.data[AT_CODEC] == CODEC_KAFKA;
+}
+
+/* As shard_put(), for a payload as Kafka's producers send it (client/producer/transcode.h). It becomes
+ * the stored payload in its place. */
+NODISCARD static enum status put_copied(struct api *api, struct shard *shard, struct bytes batch,
+                                        struct pending_put *p, struct error *error)
+{
+    struct batch_header h;
+    if (batch_decode(batch, &h) != STATUS_OK || batch_bytes(&h) != batch.size) {
+        return error_set(error, STATUS_CORRUPT, "the attachment is not one whole batch");
+    }
+    bool is_named = h.producer_id > INT64_MAX; /* so no producer of Kafka's protocol has its ID */
+    if (h.flags != 0 || h.key_id != 0 || !is_named ||
+        route_settings(api->options.route)->command_version < COMMAND_VERSION_9) {
+        return error_set(error, STATUS_UNSUPPORTED,
+                         "Kafka's records need a producer with an identity, no encryption, and a "
+                         "cluster whose upgrade to 2.0 is finished");
+    }
+    const struct bytes payload = bytes_of(batch.data + BATCH_HEADER_BYTES, h.payload_bytes);
+    struct kafka_batch verified;
+    enum status status = kafka_batch_verify(&api->kafka_coder, payload, &verified, error);
+    if (status != STATUS_OK) {
+        return status == STATUS_CORRUPT ? STATUS_INVALID : status; /* sending it again is no help */
+    }
+    if (verified.count != h.count || h.count > BATCH_RECORDS_MAX) {
+        return error_set(error, STATUS_INVALID, "the batch has %u records, and its header says %u",
+                         verified.count, h.count);
+    }
+    const Weir__KafkaTopic *topic =
+        route_topic(route_stream(api->options.route, (uint32_t)(shard->id >> 32)));
+    p->put.has_created_ms = topic == NULL || !topic->log_append_time;
+    p->put.created_ms = verified.created_max_ms < 0 ? 0 : (uint64_t)verified.created_max_ms;
+    kafka_payload_make(&verified, !p->put.has_created_ms, (uint8_t *)(uintptr_t)payload.data);
+    h.payload_crc = kafka_payload_crc(payload);
+    p->bytes = verified.data_bytes;
+    p->records = verified.count;
+    p->payload_units = verified.payload_units;
+    api_note_kafka_keys(api, shard->id, &h, payload);
+    return shard_put_kafka(shard, &h, payload, &p->put, error);
+}
+
+/* ---- the put ---- */
+
 void api_append(struct api *api, struct session_call *call, const struct put_request *request)
 {
     uint64_t id = request->shard;
@@ -251,7 +302,7 @@ void api_append(struct api *api, struct session_call *call, const struct put_req
     p->pace_ms = request->pace_ms;
     p->put.done = put_done;
     p->put.encrypt = request->encrypt;
-    p->put.checked = false;
+    p->put.checked = p->put.has_created_ms = false;
     p->put.range = range_for_ordinals(api, shard);
     p->put.third_ms = api_third_copy_ms(api, id);
     p->refused_count = p->hold_ms = 0;
@@ -262,10 +313,16 @@ void api_append(struct api *api, struct session_call *call, const struct put_req
     enum status status = request->limited && shard->open
                              ? apply_limits(api, shard, &rates, p, &batch, &cost)
                              : STATUS_OK;
-    p->put.keeper = request->keeps && batch.data == call->attachment.data ? call->caller.id : 0;
-    status = status == STATUS_OK ? shard_put(shard, batch, &p->put, &error) : status;
+    const bool is_copied = is_copied_from_kafka(batch);
+    p->put.keeper =
+        request->keeps && !is_copied && batch.data == call->attachment.data ? call->caller.id : 0;
+    status = status != STATUS_OK ? status
+             : is_copied         ? put_copied(api, shard, batch, p, &error)
+                                 : shard_put(shard, batch, &p->put, &error);
     if (status == STATUS_OK) {
-        api_measure(api, p);
+        if (!is_copied) {
+            api_measure(api, p);
+        }
         quota_spend(quota, p->bytes);
         limits_spend(api->limits, &rates, id, net_now_ms(api->options.loop), &cost);
     } else {

@@ -75,7 +75,7 @@ struct producer *producers_find(const struct producer_table *table, uint64_t id,
 static struct producer *producer_of(const struct producer_table *table,
                                     const struct batch_header *h)
 {
-    return producers_find(table, h->producer_id, h->codec == CODEC_KAFKA);
+    return producers_find(table, h->producer_id, producer_is_kafkas(h));
 }
 
 static void place(struct producer **slots, uint32_t slot_count, struct producer *p)
@@ -216,7 +216,7 @@ enum status producer_table_check(struct producer_table *table, const struct batc
     }
     const struct producer *p = producer_of(table, h);
     if (p == NULL) {
-        bool may_be_forgotten = h->codec == CODEC_KAFKA && h->producer_id <= table->forgotten_id;
+        bool may_be_forgotten = producer_is_kafkas(h) && h->producer_id <= table->forgotten_id;
         return h->producer_seq == 0 || may_be_forgotten ? STATUS_OK : STATUS_UNKNOWN_PRODUCER;
     }
     const struct entry *last = newest(p);
@@ -326,7 +326,7 @@ enum status producer_table_add(struct producer_table *table, const struct batch_
     }
     struct producer *p = producer_of(table, h);
     if (p == NULL) {
-        enum status status = producers_new(table, h->producer_id, h->codec == CODEC_KAFKA, &p);
+        enum status status = producers_new(table, h->producer_id, producer_is_kafkas(h), &p);
         if (status != STATUS_OK) {
             return status;
         }

@@ -41,6 +41,13 @@ static const uint64_t PRODUCER_EXPIRY_MS = UINT64_C(24) * 3600 * 1000;
 /* Ids with this bit are names that a program gave itself (weir_producer_options.identity). */
 #define PRODUCER_NAMED ((uint64_t)1 << 63)
 
+/* Whether the batch's producer speaks Kafka's protocol. Its IDs are never negative, so a named one is
+ * libweir, which copies Kafka's records from another cluster. */
+static inline bool producer_is_kafkas(const struct batch_header *h)
+{
+    return h->codec == BATCH_CODEC_KAFKA && (h->producer_id & PRODUCER_NAMED) == 0;
+}
+
 struct producer_table;
 
 /* NULL when out of memory. An empty table holds no memory but its own few words. */

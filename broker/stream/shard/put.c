@@ -185,7 +185,7 @@ enum status shard_find_original(const struct shard *shard, const struct batch_he
         out->append_ms = known.append_ms;
         out->count = known.count;
     }
-    return h->codec == CODEC_KAFKA ? lookup_producer_in_topic(shard, h, status, out->base) : status;
+    return producer_is_kafkas(h) ? lookup_producer_in_topic(shard, h, status, out->base) : status;
 }
 
 /* OK: append it. EXISTS: *out_original. */
@@ -211,8 +211,7 @@ NODISCARD static enum status check_producer(struct shard *shard, const struct ba
 static void answer_duplicate(struct shard *shard, const struct batch_header *h,
                              struct token_batch known, struct shard_put *put)
 {
-    put->ordinal =
-        h->codec == CODEC_KAFKA ? producer_table_original(shard->producers, h).ordinal : 0;
+    put->ordinal = producer_is_kafkas(h) ? producer_table_original(shard->producers, h).ordinal : 0;
     put->base_offset = known.base;
     put->end = known.base + known.count;
     if (known.base < shard->lineage_base) { /* it keeps the number that it was given */
@@ -443,7 +442,8 @@ enum status shard_put(struct shard *shard, struct bytes batch, struct shard_put 
 enum status shard_put_kafka(struct shard *shard, const struct batch_header *h, struct bytes payload,
                             struct shard_put *put, struct error *error)
 {
-    CHECK(h->codec == CODEC_KAFKA && h->payload_bytes == payload.size && shard_has_ordinals(shard));
+    CHECK(h->codec == CODEC_KAFKA && h->payload_bytes == payload.size &&
+          (shard_has_ordinals(shard) || !producer_is_kafkas(h)));
     struct replica_slot slot;
     enum status status = puts_next_slot(shard, &slot, error);
     status = status == STATUS_OK ? admit(shard, h, put, error) : status;

@@ -488,7 +488,8 @@ struct shard_handover shard_handover(const struct shard *shard);
 NODISCARD enum status shard_put(struct shard *shard, struct bytes batch, struct shard_put *put,
                                 struct error *error);
 
-/* The same for a verified batch with CODEC_KAFKA, if shard_has_ordinals(). Each of its records is one
+/* The same for a verified batch with CODEC_KAFKA, if shard_has_ordinals() or its producer is named.
+ * Each of its records is one
  * user record. */
 NODISCARD enum status shard_put_kafka(struct shard *shard, const struct batch_header *h,
                                       struct bytes payload, struct shard_put *put,

@@ -57,6 +57,7 @@ static const char *option_that_changes_records(const struct spec *spec)
         {spec->registry[0] != '\0', "--registry"},
         {spec->key_count > 0, "--partition"},
         {spec->columns[0] != '\0', "--columns"},
+        {spec->metadata[0] != '\0', "--metadata"},
         {spec->table[0] != '\0', "--table"},
         {spec->bucket[0] != '\0', "--bucket"},
         {spec->prefix[0] != '\0', "--prefix"},

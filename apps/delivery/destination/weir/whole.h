@@ -1,0 +1,14 @@
+/* Records with all that Kafka's records have. libweir batches only a partition key and data, so each
+ * record's details travel in front of its data, and a finished batch is rewritten as one of Kafka's. */
+#pragma once
+
+#include <weir/details.h>
+
+#include "client/producer/transcode.h"
+
+/* Appends the data to put with the partition key `key`. NO_MEMORY. */
+NODISCARD enum status whole_wrap(const struct weir_record_details *details, struct bytes key,
+                                 struct bytes data, struct buf *out);
+
+/* For a producer that gets only such data. */
+producer_transcode_fn whole_transcode;
