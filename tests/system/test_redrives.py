@@ -54,7 +54,7 @@ def reject_rows(delivery, rig):
         rig.ctl("target", "create", f"{name}-db", "--postgres", database.url)
         rig.deliver(name, RECORDS, "--target", f"{name}-db", "--table", "t", "--columns", "id int", "--through", f"{name}-f",
                     "--backup", name, "--backup-bucket", "raw")
-        delivery.counted("rejected")
+        rig.wait(name, delivery.failed_ids, {1, 2})
         yield database
 
 
