@@ -135,6 +135,7 @@ class Stored:
                 after[field] = before[field]
             wrong = list(differences(before, after, type(kind).__name__))
             expect(not wrong, f"{len(wrong)} differences: {'; '.join(wrong[:5])}")
+        cluster.finish_upgrade()
         for kind in self.kinds:
             kind.resume(cluster)
         cluster.no_reports()

@@ -88,7 +88,8 @@ def test_totals_of_1_1_survive_several_edits_and_a_crash(bin_dir, monkeypatch):
         app.update_after_crash(sql("SUM(v) AS total,", "WHERE v <> 5"), *batch(5, 1))
         assert last("s") == dict.fromkeys(keys, (3 + 4 + 1, 5, 4)) | {-1: (None, 1, 0)}
         assert last("p") == {"seven": (3 + 4 + 1, 5)}
-        assert "--accept-loss" in c.run("weirctl", "sql", "update", "a", "-", stdin=sql("", "WHERE v <> 5"), check=False).stderr
+        app.update(sql("", "WHERE v <> 5"), *batch(6))
+        assert last("s")[7] == (6, 5) and last("p") == {"seven": (6,)}
 
 
 def test_applications_of_bc0af23f_get_the_new_rules_with_their_state(bin_dir, tmp_path, monkeypatch):

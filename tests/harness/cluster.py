@@ -92,7 +92,10 @@ class Cluster:
         self.bin = os.path.abspath(bin_dir)
         self.up()
         if finishes:
-            wait_until(lambda: self.run("weirctl", "upgrade", "finish", check=False).returncode == 0, 60, "the upgrade cannot be finished")
+            self.finish_upgrade()
+
+    def finish_upgrade(self):
+        wait_until(lambda: self.run("weirctl", "upgrade", "finish", check=False).returncode == 0, 60, "the upgrade cannot be finished")
 
     def load_env(self):
         text = subprocess.run([LOCAL, "env", "--dir", self.dir], check=True, capture_output=True, text=True).stdout
