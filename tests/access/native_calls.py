@@ -209,7 +209,7 @@ def targets():
     yield change("weir_CreateTarget new_target TARGET=archive; weir_ShareTarget archive; weir_OperateCluster",
                  "weirctl delivery target create {new_target} --iceberg {url} --store {archive}", lookups=DESCRIBE, is_released=False)
     yield change("weir_UpdateTarget catalog SOURCE=stream TARGET=target; weir_ShareTarget target",
-                 "weirctl delivery target update {catalog} --iceberg {url} --store {target}", given="table_delivery", lookups=DESCRIBE,
+                 "weirctl delivery target update {catalog} --iceberg {url} --store {target} --auth none", given="table_delivery", lookups=DESCRIBE,
                  is_released=False)
     yield change("weir_UpdateTarget target SOURCE=stream", "weirctl delivery target update {target} --folder {folder}/tables",
                  given="table_delivery", lookups=DESCRIBE, is_released=False)

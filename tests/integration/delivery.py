@@ -389,7 +389,7 @@ def operated(bin_dir):
         wait_until(lambda: errors.extend(body for _, body in store.objects("errors")) or errors, 20, "no error record is written")
         expect(b"rawData" in errors[0], f"an error record is {errors[0]}")
         expect("0 records" in cluster.run("weirctl", "delivery", "redrive", "parts", "--since", "2100-01-01").stdout, "later errors are put")
-        expect("1 records of 1 objects" in cluster.run("weirctl", "delivery", "redrive", "parts").stdout, "the error is not put again")
+        expect("1 records of 1 objects" in cluster.run("weirctl", "delivery", "redrive", "parts", check=False).stdout, "the error is not put again")
 
         cluster.run("weirctl", "delivery", "pause", "slow")
         cluster.run("weirctl", "delivery", "delete", "slow")

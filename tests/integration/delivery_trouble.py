@@ -258,8 +258,8 @@ def corrected_errors(rig):
     rig.waits("half", "blocked")
     rig.ctl("update", "half", "--partition", "k=.k // .key", "--error-prefix", "half-errors/")
     rig.wait("half", lambda: (rig.lines("half"), rig.errors("half")), (['{"k": 1}', '{"k": 3}', '{"key": 4}'], ["none", "nothing", '{"key": 2}']))
-    said = rig.ctl("redrive", "half")
-    expect("3 records" in said.stdout and "2 records have failed again" in said.stderr, said)
+    said = rig.ctl("redrive", "half", check=False)
+    expect(said.returncode == 1 and "3 records" in said.stdout and "2 records have failed again" in said.stderr, said)
     expect((rig.lines("half/2"), rig.errors("half")) == (['{"key": 2}'], ["none", "nothing"]), rig.errors("half"))
 
 

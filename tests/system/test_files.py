@@ -366,7 +366,7 @@ def test_a_redrive_does_not_convert_rows_twice(stream, rig):
     stream.deliver("--input-format", "csv-with-header", "--partition", "p=.missing", folder="!{partitionKeyFromQuery:p}/")
     stream.delivers([], ["k,n\nc,3,4\n", '{"k":"a","n":"1"}', '{"k":"b","n":"2"}'])
     rig.ctl("update", stream.name, "--partition", "p=.k")
-    rig.ctl("redrive", stream.name)
+    assert rig.ctl("redrive", stream.name, check=False).returncode == 1
     stream.delivers([{"k": "a", "n": "1"}, {"k": "b", "n": "2"}], ["k,n\nc,3,4\n"])
 
 

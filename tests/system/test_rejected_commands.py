@@ -107,6 +107,20 @@ def test_one_search_covers_all_flows_of_a_stream(cluster, tmp_path, subscribers)
     assert ids(cluster, "--sql", app) == [18]
 
 
+def test_the_messages_that_a_function_gave_up(cluster, subscribers):
+    queue, dead, function = unique("jobs"), unique("dead"), subscribers(lambda request: 500 if b"17" in request.body else 200)
+    cluster.run("weir", "queue", "create", dead)
+    cluster.run("weir", "queue", "create", queue, "--dead-letter", dead, "--receives", "1")
+    cluster.run("weir", "queue", "send", queue, "--attribute", "shop=north", stdin='{"id": 17}\n')
+    cluster.run("weir", "delivery", "target", "create", queue, "--function", function.url)
+    cluster.run("weir", "delivery", "create", queue, "--queue", queue, "--invoke", queue, "--retry-delay", "1s")
+    wait_until_kept(cluster, 1, "--queue", queue)
+    message, = listed(cluster, "--queue", queue, "--where", "id = 17")
+    assert (message["queue"], message["data"], message["attributes"]["shop"]["value"]) == (queue, '{"id": 17}', "north")
+    assert f"queue {queue}, message {message['message_id']}" in rejected(cluster, "list", "--delivery", queue).stdout
+    assert rejected(cluster, "dismiss", "--queue", queue).stdout == "1 dismissed\n"
+
+
 def test_records_are_decoded_with_their_flows_registry(cluster, admin, tmp_path):
     stream, schemas = new_stream(cluster), unique("schemas")
     with Registry() as registry, Registry() as second:

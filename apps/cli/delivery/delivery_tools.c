@@ -334,7 +334,8 @@ static int print_redriven(const struct program *program, const struct redrive_re
                                            {"failed", report->failed},
                                            {"possibly_repeated", report->possibly_repeated},
                                            {NULL, 0}};
-    return program_print_totals(program, totals);
+    int code = program_print_totals(program, totals);
+    return code == EXIT_CODE_OK && report->failed > 0 ? EXIT_CODE_FAILED : code;
 }
 
 /* As long as the worker says how it goes. UNHEARD: it has said nothing, and may be dead. */
