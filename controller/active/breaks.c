@@ -84,7 +84,7 @@ void edge_delivery_breaks(struct controller *c, struct breaks *found)
 {
     struct spec *spec = arena_take(found->arena, sizeof(*spec));
     Weir__Definition *row = spec == NULL ? NULL : db_definition_next(c->db, SPEC_KIND, "");
-    while (row != NULL) {
+    while (row != NULL && strcmp(row->kind, SPEC_KIND) == 0) {
         AUTO(buf_release) struct buf body = {0};
         if (db_definition_body_get(c->db, row->id, row->version, &body) &&
             spec_parse(buf_bytes(&body), spec, &(struct error){0}) == STATUS_OK &&
@@ -95,6 +95,7 @@ void edge_delivery_breaks(struct controller *c, struct breaks *found)
         weir__definition__free_unpacked(row, NULL);
         row = next;
     }
+    weir__definition__free_unpacked(row, NULL);
 }
 
 void github_trust_breaks(struct controller *c, struct breaks *found)

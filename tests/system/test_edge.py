@@ -20,6 +20,7 @@ from harness.kafka_clients import Kafka
 from harness.kafka_partition import Partition
 from harness.network import HUB
 from markdown import blocks
+from old_programs import programs_of, releases
 
 KEYS = 23
 BURST = 3000  # records; more than a producer has on its way
@@ -419,6 +420,29 @@ def test_an_outage_in_the_middle_of_a_window(bin_dir, hours):
         else:
             wait_until(lambda: TWICE in edge.run("weirctl", "health", check=False).stdout, 60, link.problem, every=1)
             wait_for("nothing is missing", 60, lambda: len({n for numbers in link.arrived().values() for n in numbers}) == link.count)
+
+
+def test_what_changes_at_the_end_of_an_upgrade(bin_dir):
+    old = programs_of(releases()[-1])
+    with small_cluster(old, 0) as centre, small_cluster(old, 1, kafka=True) as edge:
+        topic, with_metadata = Link(edge, centre), Link(edge, centre, "--metadata", "k=key")
+        edge.run("weirctl", "stream", "kafka", topic.name, "on")
+        edge.env["PATH"] = bin_dir + os.pathsep + edge.env["PATH"]
+        for name in *reversed(edge.names()), *edge.workers("delivery"):
+            edge.local("restart", name, "--bin", bin_dir)
+        for link in topic, with_metadata:
+            link.put(KEYS)
+            link.expect_all()
+        said = edge.run("weirctl", "upgrade", "check", check=False).stdout
+        assert all(re.search(rf"\b{link.name}\b", said) for link in (topic, with_metadata)), said
+        wait_for("the upgrade is finished", 60, lambda: edge.run("weirctl", "upgrade", "finish", check=False).returncode == 0)
+        for link, cause in (topic, "finish its upgrade"), (with_metadata, "--metadata does not apply"):
+            link.put(KEYS)
+            wait_until(lambda link=link, cause=cause: cause in link.problem(), 30, link.problem, every=1)
+        centre.upgrade(bin_dir)
+        with_metadata.delivery("update", "--metadata", "")
+        for link in topic, with_metadata:
+            link.expect_all()
 
 
 @pytest.mark.site

@@ -167,3 +167,16 @@ def test_a_rewind_keeps_the_order_and_a_long_interval_holds_up_no_other_shard(cl
     changes.write(2)
     await_round(changes.rounds)
     assert sorted((row["id"], row["v"]) for row in database.rows(f"TABLE {name}")) == [(key, changes.rounds) for key in range(KEYS)]
+
+
+def test_a_hot_key_alternates_among_many_partitions(cluster, kafka):
+    """Each change waits for a commit in another shard, and more shards wait than a consumer usually has threads."""
+    changes = Changes(cluster, kafka)
+    kafka.grow(changes.name, 16)
+    partitions = [Partition(kafka, changes.name, index) for index in range(16)]
+    for number in range(100):
+        partitions[number * 7 % 16].produce(record_batch([json.dumps({"id": 0, "v": number}).encode()], keys=[b"0"]))
+        time.sleep(0.002)
+    stream = changes.forward("--interval", "1s")
+    wait_until(lambda: len(changes.values_in(stream)[0]) >= 100, 40, lambda: changes.values_in(stream), every=1)
+    assert changes.values_in(stream) == {0: list(range(100))}
