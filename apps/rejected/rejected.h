@@ -68,7 +68,7 @@ struct rejected_batch {
     /* When the oldest input arrived that waits for this call, in Unix milliseconds. 0: none is older
      * than these records. */
     uint64_t unread_since_ms;
-    /* They come from a retry, so they never make room. After LIMIT, leave them as they are. */
+    /* They come from a retry, so they never make room, but may fill the store to twice its limits. */
     bool is_retry;
 };
 

@@ -8,7 +8,6 @@
 #include "apps/status/group_name.h"
 #include "apps/status/rules.h"
 #include "base/date.h"
-#include "base/minmax.h"
 #include "lib/flow/totals.h"
 
 struct wording {
@@ -346,7 +345,7 @@ static void add_lost_rejected(struct judge *judge, const struct phrases *p)
 {
     const Weir__Flow *flow = p->flow;
     char ago[DURATION_BYTES], todo[JUDGE_TEXT_BYTES + FLOW_ID_BYTES];
-    uint64_t lost = min_u64(flow->lost_rejected, flow->dropped);
+    uint64_t lost = flow->lost_rejected;
     judge_duration(flow->dropped_ms, ago);
     judge_add(
         judge, &p->about, PROBLEM,

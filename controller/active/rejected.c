@@ -41,7 +41,7 @@ static bool has_stores(struct controller *c, struct session_call *call)
 
 static bool are_valid_ids(Weir__RejectedIds *const *sets, size_t count)
 {
-    bool is_valid = count <= (size_t)2 * REJECTED_EXTENTS_MAX;
+    bool is_valid = count <= (size_t)4 * REJECTED_EXTENTS_MAX;
     for (size_t i = 0; is_valid && i < count; i++) {
         is_valid = ids_are_valid(sets[i]);
     }
@@ -247,6 +247,18 @@ static void propose_key(struct controller *c, struct session_call *call,
     }
 }
 
+/* A retry is the way out of a full store, and frees the old copy of a record only after it has kept the
+ * new one. So it may use twice the space. */
+static bool has_room(const struct controller *c, Weir__RejectedStore store, bool is_retry)
+{
+    if (is_retry) {
+        store.bytes /= 2;
+        store.records /= 2;
+        store.extents /= 2;
+    }
+    return !is_store_full(c, &store);
+}
+
 /* Replies with the store if it is ready. Otherwise takes one step, and the worker asks again. */
 static void handle_prepare(struct controller *c, struct session_call *call,
                            const Weir__RejectedWork *in)
@@ -259,6 +271,7 @@ static void handle_prepare(struct controller *c, struct session_call *call,
     Weir__RejectedStore *store =
         db_rejected_find(c->db, in->owner, source.stream, source.queue, &arena);
     const struct db_stream *stream = store == NULL ? NULL : watch_stream(c->watch, store->id);
+    bool is_retry = in->unread_since_ms == UINT64_MAX;
     Weir__CmdRejected__Prepare prepare = WEIR__CMD_REJECTED__PREPARE__INIT;
     prepare.owner = in->owner;
     prepare.source_stream = source.stream;
@@ -270,12 +283,12 @@ static void handle_prepare(struct controller *c, struct session_call *call,
         reply_preparing(c, call, (struct bytes){0});
     } else if (!has_key_of(watch_attributes(c->watch, store->id), source.attributes)) {
         propose_key(c, call, &prepare, source.attributes);
-    } else if (!is_store_full(c, store)) {
+    } else if (has_room(c, *store, is_retry)) {
         Weir__RejectedReply reply = WEIR__REJECTED_REPLY__INIT;
         reply.stores = &store;
         reply.n_stores = 1;
         reply_message(call, &reply.base);
-    } else if (in->unread_since_ms != UINT64_MAX &&
+    } else if (!is_retry &&
                (source.retention_ms == 0 ||
                 controller_clock_ms(c) >= in->unread_since_ms + source.retention_ms / 2)) {
         prepare.evicts_to_bytes = store_bytes_max(c);
@@ -328,11 +341,11 @@ void rejected_add_to_flow(struct flows *all, struct flow *flow, uint64_t definit
         Weir__Flow *facts = &flow->facts;
         facts->open_rejected += store->open;
         facts->has_full_store |= is_store_full(all->c, store);
-        if (store->lost > 0) {
-            uint64_t ago_ms = all->clock_ms - min_u64(all->clock_ms, store->lost_ms);
+        uint64_t ago_ms = all->clock_ms - min_u64(all->clock_ms, store->lost_ms);
+        if (store->lost > 0 && ago_ms < FLOW_REMEMBERED_MS) {
             facts->dropped_ms = facts->dropped > 0 ? min_u64(facts->dropped_ms, ago_ms) : ago_ms;
             facts->dropped += store->lost;
-            facts->lost_rejected += ago_ms < FLOW_REMEMBERED_MS ? store->lost : 0;
+            facts->lost_rejected += store->lost;
         }
     }
 }

@@ -50,10 +50,10 @@ def retry(cluster, name):
 
 
 def expect_as_in_source(cluster, name, records):
-    source = {(record["shard"], record["offset"]): record for record in lines(cluster.run("weir", "get", name, "--details"))}
-    assert len({(record["shard"], record["offset"]) for record in records}) == len(records)
+    source = {record["sequence_number"]: record for record in lines(cluster.run("weir", "get", name, "--details"))}
+    assert len({record["sequence_number"] for record in records}) == len(records)
     for record in records:
-        assert record.items() >= source[record["shard"], record["offset"]].items()
+        assert record.items() >= source[record["sequence_number"]].items()
 
 
 @pytest.mark.main
@@ -84,7 +84,7 @@ def test_late_and_unreadable_records_are_kept_whole_in_every_layout(cluster, kaf
     def sales(minute, count, **more):
         return [{"k": n % 8, "n": 1, "ts": f"2026-03-01 10:{minute:02}:10", **more} for n in range(count)]
 
-    cluster.run("weirctl", "stream", "kafka", name, "--on")
+    cluster.run("weirctl", "stream", "kafka", name, "on")
     kafka.wait_for_topic(name, 2)
     create(cluster, name, "k INT, n INT, ts TIMESTAMP, WATERMARK FOR ts AS ts - INTERVAL '1' SECOND",
            "SELECT window_start, k, SUM(n) AS n FROM TABLE(TUMBLE(TABLE t, DESCRIPTOR(ts), INTERVAL '1' MINUTE)) GROUP BY window_start, window_end, k",
@@ -98,7 +98,7 @@ def test_late_and_unreadable_records_are_kept_whole_in_every_layout(cluster, kaf
     expect_counts(cluster, f"sql/{name}", delivered=32, rejected=32)
     records = kept(cluster, name, 32)
     assert sorted((record["code"], json.loads(record["data"]).get("order")) for record in records) == [("COERCION", None)] * 8 + [("LATE_ROW", "late")] * 24
-    assert all("trace" in json.dumps(record["headers"]) for record in records)
+    assert all("trace" in json.dumps(record["details"]["headers"]) for record in records)
     expect_as_in_source(cluster, name, records)
     counts, why = retry(cluster, name)
     assert counts == "0 accepted, 0 rejected again, 32 refused" and "rewind" in why and "--from" in why

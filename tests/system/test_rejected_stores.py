@@ -106,10 +106,10 @@ def test_a_store_is_in_its_teams_usage_and_not_in_its_quotas(cluster):
 
     def stored():
         rows = cluster.json("weirctl", "usage", "--team", team, "--by", "resource")["rows"]
-        return [row for row in rows if row["kind"] == "sql" and any(value for unit, value in row["usage"].items() if "stor" in unit)]
+        return [row for row in rows if row["kind"] == "sql" and row["stored_byte_hours"] > 0]
     poll("its bytes are in the usage", 120, stored)
     shown, = (row for row in cluster.json("weirctl", "team", "list")["teams"] if row["name"] == team)
-    assert shown["used"]["shards"] == 2 and shown["used"]["stored_bytes"] < 750000, shown
+    assert shown["shards"]["used"] == 2 and shown["stored_bytes"]["internal"] == 0, shown
 
 
 @SMALL
@@ -124,6 +124,7 @@ def test_a_full_store_holds_its_flow_until_input_would_expire(own_cluster, monke
         assert counts_of(cluster, f"sql/{name}")["delivered"] == delivered
 
     fill_and_wait(1)
+    assert "0 refused" in cluster.run("weirctl", "rejected", "retry", "--sql", name, check=False).stdout and len(listed(cluster, name)) == 1
     cluster.run("weirctl", "rejected", "dismiss", "--sql", name)
     poll("it goes on", 60, lambda: counts_of(cluster, f"sql/{name}")["delivered"] == 1)
     assert not finding(cluster, "rejected_store_full", name) and not finding(cluster, "flow_dropping", name)
@@ -140,4 +141,4 @@ def test_a_full_store_holds_its_flow_until_input_would_expire(own_cluster, monke
     assert len(poll("it is still kept", 60, lambda: listed(cluster, name))) == 1
     restart_later(cluster, monkeypatch, 13 + 14 * 24 + 1)
     poll("it expires", 60, lambda: not listed(cluster, name))
-    poll("the loss", 60, lambda: "lost 1 rejected record" in cluster.run("weirctl", "health", check=False).stdout)
+    assert "lost 1 rejected record" in poll("the loss", 60, lambda: finding(cluster, "flow_dropping", "rejected record"))["what"]

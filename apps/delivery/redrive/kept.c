@@ -397,7 +397,8 @@ static enum ending deliver_message(struct work *w, struct batch *b)
                                          .source = store->source,
                                          .is_queue = true,
                                          .records = records,
-                                         .count = 1};
+                                         .count = 1,
+                                         .is_retry = true};
     struct weir_error why = {0};
     reason_reveal(error.text);
     again.reason = error.text;

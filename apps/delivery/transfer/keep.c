@@ -349,6 +349,7 @@ enum status transfer_keep(const struct sending *s, struct rejections rejections,
     } else {
         batch.owner = t->second_try->store->owner;
         batch.source = t->second_try->store->source;
+        batch.is_retry = true;
     }
     struct weir_error why = {0};
     enum weir_status status = rejected_keep(t->worker->client, &batch, KEEP_CALL_MS, &why);

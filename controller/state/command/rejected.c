@@ -135,12 +135,21 @@ static uint64_t order_chosen(struct store_change *c, struct id_choice choice)
     return count;
 }
 
+/* The count begins anew once health has forgotten the last loss. */
+static void count_lost(struct store_change *c, uint64_t records)
+{
+    if (records > 0) {
+        bool is_forgotten = c->now_ms > c->store->lost_ms + FLOW_REMEMBERED_MS;
+        c->store->lost = (is_forgotten ? 0 : c->store->lost) + records;
+        c->store->lost_ms = c->now_ms;
+    }
+}
+
 static void lose_extent(struct store_change *c, Weir__RejectedExtent *extent)
 {
     struct closed lost = {0};
     close_bits(c, extent, extent->open->bits.data, &lost);
-    c->store->lost += lost.records;
-    c->store->lost_ms = lost.records > 0 ? c->now_ms : c->store->lost_ms;
+    count_lost(c, lost.records);
 }
 
 static void trim_store(struct store_change *c, uint64_t floor)
@@ -394,9 +403,7 @@ static void keep_records(struct store_change *c, const Weir__RejectedWork *in)
         }
     }
     for (size_t i = 0; i < in->n_kept; i++) { /* open already only if the stream was shortened */
-        uint64_t lost = close_chosen(c, (struct id_choice){&in->kept[i]->open, 1, false}).records;
-        c->store->lost += lost;
-        c->store->lost_ms = lost > 0 ? c->now_ms : c->store->lost_ms;
+        count_lost(c, close_chosen(c, (struct id_choice){&in->kept[i]->open, 1, false}).records);
     }
     reply_with_overlapping(c, in);
     for (size_t i = 0; i < in->n_kept && !c->arena.failed; i++) {
