@@ -130,7 +130,7 @@ def test_a_deny_of_a_delivery_holds_for_its_application(scene):
 @pytest.mark.parametrize("key", ["kms:ViaService", "kms:EncryptionContext:aws:kinesis:arn", "kms:EncryptionContextKeys"])
 def test_a_key_only_for_kinesis_admits_firehose_unless_that_is_denied(scene, key):
     def put(*conditions):
-        user = scene.admin.user(policy("firehose:*"), *(policy("kms:*", effect="Deny", Condition=condition) for condition in conditions))
+        user = scene.admin.user(policy(["firehose:*", "kms:*"]), *(policy("kms:*", effect="Deny", Condition=condition) for condition in conditions))
         user.firehose.put_record(DeliveryStreamName=scene.encrypted_firehose.name, Record={"Data": "{}"})
     only_kinesis = {"StringNotLike": {key: "*kinesis*"}}
     put(only_kinesis)
@@ -173,7 +173,7 @@ def test_a_deny_of_a_lease_table_holds_for_its_application(scene):
         user = scene.admin.user(policy("*"), denial)
         for words in ("delete", name, "--force"), ("reset", name, "--from", "latest"):
             assert user.run("weirctl", "app", *words, check=False).returncode == 6
-    scene.admin.user(policy("weir:*")).run("weirctl", "app", "delete", name, "--force")
+    scene.admin.user(policy(["weir:*", "dynamodb:DeleteTable"])).run("weirctl", "app", "delete", name, "--force")
 
 
 # ---- what descriptions carry ----

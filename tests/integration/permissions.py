@@ -174,7 +174,8 @@ def conditions_see_namespaces_and_the_tags_of_delivery_streams(world):
     key = world.user("cora")
     give(world, "cora", ("Allow", "cloudwatch:PutMetricData", ("StringEquals", "cloudwatch:namespace", "billing")),
          ("Allow", "firehose:*", ("StringEquals", "aws:ResourceTag/team", "red")),
-         ("Allow", "firehose:CreateDeliveryStream", ("StringEquals", "aws:RequestTag/team", "red")))
+         ("Allow", ["firehose:CreateDeliveryStream", "firehose:TagDeliveryStream"], ("StringEquals", "aws:RequestTag/team", "red")),
+         ("Allow", ["weir:UseTarget", "iam:PassRole"]))
     metrics, firehose, data = world.client("cloudwatch", key), world.client("firehose", key), [{"MetricName": "m", "Value": 1}]
     metrics.put_metric_data(Namespace="billing", MetricData=data)
     denied(metrics.put_metric_data, Namespace="other", MetricData=data)
