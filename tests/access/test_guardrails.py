@@ -202,7 +202,8 @@ def test_deleting_an_application_of_kcl_needs_all_its_tables(scene, ending):
 def test_events_and_metrics_name_no_consumers_that_are_denied(scene):
     name, now = scene.consumer.name, datetime.datetime.now(datetime.UTC)
     scene.consumer.set_policy(policy("kinesis:SubscribeToShard", scene.consumer.arn, Principal={"AWS": scene.admin.arn}))
-    allowed, denied = scene.admin.user(policy(["kinesis:DescribeStream", "kinesis:ListStreamConsumers", "cloudwatch:*"])), all_but(scene, "kinesis:ListStreamConsumers")
+    allowed = scene.admin.user(policy(["kinesis:DescribeStream", "kinesis:ListStreamConsumers", "cloudwatch:*"]))
+    denied = all_but(scene, "kinesis:ListStreamConsumers")
     search = {"Id": "a", "Expression": "SEARCH('{AWS/Kinesis,StreamName,ConsumerName}', 'Sum', 60)", "Label": "${PROP('Dim.ConsumerName')}"}
     for look in (lambda who: who.run("weirctl", "events").stdout,
                  lambda who: who.cloudwatch.list_metrics(Dimensions=[{"Name": "StreamName", "Value": scene.stream.name}]),

@@ -376,6 +376,7 @@ def test_splunks_token_is_shown_only_to_those_who_may_set_it(site, people):
 
 def test_a_store_names_the_servers_that_get_its_secret(site, people):
     with Attempt(site) as a, Warehouse() as other:
+        a.run("weirctl iam allow WeirFullAccess use stage")
         define_store(site, "create", "stage", "--share-with", a.warehouse.address)
         a.create(people["WeirFullAccess"], RedshiftDestinationConfiguration=a.redshift("stage"))
         moved = {"ClusterJDBCURL": f"jdbc:redshift://{other.address}/db", "Password": "another"}
@@ -393,6 +394,7 @@ def test_a_store_names_the_servers_that_get_its_secret(site, people):
 def test_a_later_session_token_goes_only_to_named_servers(site, people, verb):
     with Attempt(site) as a:
         store = unique("signer")
+        a.run(f"weirctl iam allow WeirFullAccess use {store}")
         if verb == "update":
             define_store(site, "create", store, token="")
         a.create(people["WeirFullAccess"], ElasticsearchDestinationConfiguration=a.search(store))
@@ -417,6 +419,7 @@ def test_a_session_token_is_renewed_without_a_list(site, people):
 def test_no_delivery_writes_into_the_archive(site, people):
     line = wait_for("the archive's marker", 60, lambda: [name for name in list(site.store.objects) if name.endswith("/weir-marker")])[0].split("/")[2]
     with Attempt(site) as a:
+        a.run("weirctl iam allow WeirFullAccess use cold")
         assert error_of(a.create, user=people["WeirFullAccess"], ExtendedS3DestinationConfiguration=s3("cold", "cold")) == "AccessDeniedException"
         # Another target of the same store.
         a.create(people["WeirFullAccess"], ExtendedS3DestinationConfiguration=s3("own", "cold", Prefix=f"{site.id}/{line}/state/"))

@@ -28,7 +28,7 @@ def further_needs(call):
 def test_permissions(site, call):
     with Trial(site, call) as trial:
         with trial.unchanged() as before:
-            for permission in trial.required:
+            for permission in trial.permissions:
                 trial.expect_denial(f"without {permission}", trial.exactly(without=[permission]))
             for permission in trial.permissions:
                 # Such a Deny applies only if the decision has all of these condition keys.

@@ -15,7 +15,7 @@ ALLOW_ALL = {"Effect": "Allow", "Action": "*", "Resource": "*"}
 class Permission:
     action: str
     arn: str
-    is_required: bool = dataclasses.field(compare=False)  # else it only must not be denied, as up to 1.3
+    is_required: bool = dataclasses.field(compare=False)  # else it is a further action, which needed no Allow up to 1.3
     is_shared: bool = dataclasses.field(compare=False)  # the resource's policy counts
     resource: Resource = dataclasses.field(compare=False)
     context: dict = dataclasses.field(compare=False)  # condition keys that the decision must see
@@ -43,10 +43,10 @@ def context_of(need, resource, scene):
     return {"aws:ResourceTag/name": resource.tag} if resource.tag else {}
 
 
-def permissions_of(call, scene, is_before_2_0):
+def permissions_of(call, scene):
     for number, (need, name) in enumerate(call.needs()):
         is_required = {"NEED": True, "SHARED": True, "IF_TAGS": True, "KEY": True, "ALL_KEYS": True, "NOT_DENIED": False, "KEY_NOT_DENIED": False,
-                       "SHARED_NOT_DENIED": False, "TAGS_NOT_DENIED": False, "NATIVE": call.is_native}[need.how] or not is_before_2_0
+                       "SHARED_NOT_DENIED": False, "TAGS_NOT_DENIED": False, "NATIVE": call.is_native}[need.how]
         resource = scene[name]
         if need.how == "KEY_NOT_DENIED" and not resource.key:
             continue
@@ -57,10 +57,10 @@ def permissions_of(call, scene, is_before_2_0):
 class Trial(contextlib.ExitStack):
     def __init__(self, site, call, alone=False, is_before_2_0=False):
         super().__init__()
-        self.site, self.call = site, call
+        self.site, self.call, self.is_before_2_0 = site, call, is_before_2_0
         self.scene = site.shared if call.changes is False and not alone else self.enter_context(Scene(site))
         self.request = call.prepare(self.scene)
-        self.permissions = list(dict.fromkeys(permissions_of(call, self.scene, is_before_2_0)))
+        self.permissions = list(dict.fromkeys(permissions_of(call, self.scene)))
         self.required = [permission for permission in self.permissions if permission.is_required]
         self.lookups = [ALLOW_ALL | {"Action": action} for action in call.lookups.split()]
 
@@ -70,7 +70,16 @@ class Trial(contextlib.ExitStack):
         return {name: item.state() for name, item in list(vars(self.scene).items()) if isinstance(item, Resource)}
 
     def exactly(self, without=()):
-        return [permission.statement() for permission in self.required if permission not in without] + self.lookups
+        return [permission.statement() for permission in self.required if permission not in without] + self.lookups + self.further(without)
+
+    def further(self, without):
+        """Allows the further actions, as an upgrade does: only as part of another operation, and also on resources that a row does not name."""
+        allow = {"Effect": "Allow", "Condition": {"Null": {"weir:Operation": "false"}}}
+        lacking = [permission for permission in without if not permission.is_required]
+        if self.is_before_2_0 or not lacking:
+            return [] if self.is_before_2_0 else [ALLOW_ALL | allow]
+        return [allow | {"NotAction": [permission.action for permission in lacking], "Resource": "*"},
+                *(allow | {"Action": one.action, "NotResource": [other.arn for other in lacking if other.action == one.action]} for one in lacking)]
 
     def everything(self):
         return self.exactly() if self.call.any_action else [ALLOW_ALL]

@@ -317,7 +317,7 @@ def the_archive_honours_permissions_on_streams_and_targets(world):
     operator.run("weirctl archive set --target attic")
     barred.fails("weirctl stream archive old --local 1h --allow-clear", says="explicit deny")
     operator.fails("weirctl stream archive old --local 1h --allow-clear", says="kinesis:StopStreamEncryption")
-    operator.run("weirctl stream archive old --local 1h")
+    world.cluster.run(*"weirctl stream archive old --local 1h --allow-clear".split())
     barred.fails("weirctl archive skip old 0 --accept-loss", says="explicit deny")
     barred.fails("weirctl archive reinitialize --accept-loss", says="explicit deny")
     operator.fails("weirctl stream archive old --off --accept-loss", says="kinesis:DecreaseStreamRetentionPeriod")

@@ -224,6 +224,8 @@ def tour_topics(world, t):
 
 def tour_access(world, t):
     who, grant = {"who": "clerk"}, {"verb": "put", "resource": "payroll"}
+    t("POST /keys", name="shipper", allow="read:orders", app="shipping")
+    expect("application/shipping" in world.weirctl("iam", "show", "shipper").stdout, "the key's user lacks its grant")
     key = t("POST /keys", name="clerk")["result"]
     t("POST /identities/:who/allow", **who, **grant)
     t("GET /identities/:who", has("payroll"), **who)

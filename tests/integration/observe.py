@@ -206,6 +206,7 @@ assert client.get_records(ShardIterator=it)["Records"]
         expect(len(said) == 6, f"all are {said}")
         user = dict(self.cluster.env, **{f"WEIR_{k}": os.path.join(self.cluster.dir, "certs", f"user.{v}")
                                          for k, v in (("CERT", "crt"), ("KEY", "key"))})
+        run("weirctl", "iam", "attach", "certificates", "WeirViewer")
         refused = run("weirctl", "log-level", "broker-1", "info", check=False, env=user)
         expect(refused.returncode == 6, f"a user may change it: {refused.returncode} {refused.stderr}")
         expect("weir_leaderships" in run("weirctl", "metrics", "broker-1", env=user).stdout, "a user sees no metrics")

@@ -9,6 +9,8 @@ from harness import ACCOUNT, error_of, policy, unique, wait_until
 pytestmark = pytest.mark.cluster(analysts=1, controllers=1)
 ROLE = f"arn:aws:iam::{ACCOUNT}:role/lake"
 
+DELIVERING = ["firehose:*", "weir:UseTarget", "iam:PassRole"]
+
 
 def new_stream(admin):
     name = unique("stream")
@@ -56,11 +58,11 @@ def test_metrics_list_no_internal_stream(cluster, admin):
 
 
 @pytest.mark.parametrize("action", ["weir:UseTarget", "iam:PassRole"])
-def test_a_target_needs_no_allow_but_a_deny_holds(admin, lake, action):
+def test_a_target_needs_an_allow(admin, lake, action):
     name = unique("hose")
-    denied = admin.user(policy("firehose:*"), policy(action, effect="Deny")).firehose
+    denied = admin.user(policy([one for one in DELIVERING if one != action])).firehose
     assert error_of(denied.create_delivery_stream, DeliveryStreamName=name, S3DestinationConfiguration=lake) == "AccessDeniedException"
-    admin.user(policy("firehose:*")).firehose.create_delivery_stream(DeliveryStreamName=name, S3DestinationConfiguration=lake)
+    admin.user(policy(DELIVERING)).firehose.create_delivery_stream(DeliveryStreamName=name, S3DestinationConfiguration=lake)
     assert error_of(denied.update_destination, DeliveryStreamName=name, CurrentDeliveryStreamVersionId="1",
                     DestinationId="destinationId-000000000001", S3DestinationUpdate={"Prefix": "x/"}) == "AccessDeniedException"
 
@@ -70,7 +72,7 @@ def test_a_queue_that_denies_sends_cannot_become_a_dead_letter_queue(admin):
         return {"RedrivePolicy": json.dumps({"deadLetterTargetArn": arn, "maxReceiveCount": 1})}
 
     closed = redrive(new_queue(admin, Policy=policy("sqs:SendMessage", effect="Deny", Principal="*")))
-    sqs = admin.user(policy("sqs:*", "arn:aws:sqs:*:*:mine")).sqs
+    sqs = admin.user(policy("sqs:*", "arn:aws:sqs:*:*:mine"), policy("sqs:SendMessage")).sqs
     assert error_of(sqs.create_queue, QueueName="mine", Attributes=closed).startswith("AccessDenied")
     url = sqs.create_queue(QueueName="mine", Attributes=redrive(new_queue(admin)))["QueueUrl"]
     assert error_of(sqs.set_queue_attributes, QueueUrl=url, Attributes=closed).startswith("AccessDenied")
@@ -83,13 +85,13 @@ def test_a_queue_with_a_denied_key_cannot_be_subscribed(admin, topic):
     made = sns.subscribe(TopicArn=topic, Protocol="sqs", Endpoint=new_queue(admin))["SubscriptionArn"]
     assert error_of(sns.set_subscription_attributes, SubscriptionArn=made, AttributeName="RedrivePolicy",
                     AttributeValue=json.dumps({"deadLetterTargetArn": locked})) == "KMSAccessDenied"
-    admin.user(policy("sns:*")).sns.subscribe(TopicArn=topic, Protocol="sqs", Endpoint=locked)
+    admin.user(policy(["sns:*", "kms:GenerateDataKey"])).sns.subscribe(TopicArn=topic, Protocol="sqs", Endpoint=locked)
 
 
 def test_the_query_of_a_url_is_shown_to_those_who_can_set_it(admin, lake, topic, subscriber):
     address = f"https://127.0.0.1:{subscriber.server_port}/hook?"
     url = address + "code=secret"
-    author = admin.user(policy(["firehose:*", "sns:Get*", "sns:List*"]), policy("sns:Subscribe", Condition={"StringEquals": {"sns:Endpoint": url}}))
+    author = admin.user(policy([*DELIVERING, "sns:Get*", "sns:List*"]), policy("sns:Subscribe", Condition={"StringEquals": {"sns:Endpoint": url}}))
     viewer = admin.user(policy(["firehose:Describe*", "sns:Get*", "sns:List*"]))
     made = author.sns.subscribe(TopicArn=topic, Protocol="https", Endpoint=url, ReturnSubscriptionArn=True)["SubscriptionArn"]
     author.firehose.create_delivery_stream(
@@ -124,12 +126,12 @@ def test_a_subscription_gets_no_record_after_a_revocation(admin, revoked_by):
 
 
 def test_the_stream_of_a_direct_put_follows_the_permissions_of_its_delivery(admin, lake):
-    name, owner = unique("direct"), admin.user(policy(["firehose:*", "weir:UseTarget"]))
+    name, owner = unique("direct"), admin.user(policy(DELIVERING))
     owner.firehose.create_delivery_stream(DeliveryStreamName=name, ExtendedS3DestinationConfiguration=lake)
     for verb in ("pause", "resume"):
         owner.run("weirctl", "delivery", verb, name)
     record = {"StreamName": f"firehose.{name}", "PartitionKey": "k", "Data": b"x"}
-    admin.user(policy("kinesis:*")).kinesis.put_record(**record)
+    admin.user(policy(["kinesis:*", "firehose:PutRecord"])).kinesis.put_record(**record)
     denied = admin.user(policy("kinesis:*"), policy("firehose:*", effect="Deny"))
     assert error_of(denied.kinesis.put_record, **record) == "AccessDeniedException"
     assert error_of(denied.kinesis.delete_stream, StreamName=record["StreamName"]) == "AccessDeniedException"

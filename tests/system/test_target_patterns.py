@@ -132,7 +132,7 @@ def test_a_bucket_cannot_name_another_host(cluster, admin, subscribers):
 @pytest.mark.main
 @pytest.mark.usefixtures("functions")
 def test_a_deny_holds_for_one_function_of_a_pattern(admin):
-    user = admin.user(policy("firehose:*"), policy("lambda:InvokeFunction", FUNCTION + "app-secret", "Deny"))
+    user = admin.user(policy(["firehose:*", "lambda:*", "weir:UseTarget", "iam:PassRole"]), policy("lambda:InvokeFunction", FUNCTION + "app-secret", "Deny"))
     deliver(user, **s3("logs-open"), **through("app-open"))
     assert error_of(deliver, caller=user, **s3("raw"), **through("app-secret:live")) == DENIED
 

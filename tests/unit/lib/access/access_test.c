@@ -1,6 +1,8 @@
 /* Every line of every rule takes effect, and what has no rule is denied. */
 #include <stdio.h>
+#include <string.h>
 
+#include "lib/access/implied.h"
 #include "lib/access/native.h"
 #include "lib/access/private.h"
 #include "lib/iam/rights/survey.h"
@@ -159,4 +161,35 @@ TEST(only_a_key_of_ones_own_needs_a_right)
         assert_int_equal(strstr(why, arn) != NULL, table[i].needs);
         rights_free(ann.rights);
     }
+}
+
+/* Controllers of later releases replay the upgrade, and must write the same. */
+TEST(the_policy_of_the_upgrade_allows_an_action_only_within_its_operation)
+{
+    static const char creates[] =
+        "{\"Effect\":\"Allow\",\"Action\":\"sqs:CreateQueue\",\"Resource\":\"*\"}";
+    static const char implied[] =
+        "{\"Effect\": \"Allow\", \"Action\": [\"sqs:SendMessage\", \"kms:GenerateDataKey\"], "
+        "\"Resource\": \"*\", \"Condition\": {\"StringEquals\": {\"weir:Operation\": [\"sqs:CreateQueue\"]}}}";
+    struct arena arena = {0};
+    struct access_caller caller = caller_with(creates);
+    const char *policy =
+        implied_policy(implied_survey_new(caller.rights, "111122223333", &arena), 0);
+    assert_non_null(strstr(policy, implied));
+    rights_free(caller.rights);
+
+    const struct access_resource queue = {.kind = ARN_QUEUE, .name = "dead"};
+    has_least_privilege = true;
+    caller = caller_with((const char *)arena_format(&arena, "%s,%s", creates, implied).data);
+    has_least_privilege = false;
+    assert_int_equal(
+        access_decide(&caller, ACCESS_sqs_CreateQueue, ACCESS_DEAD_LETTERS, &queue, NULL),
+        ACCESS_ALLOWED);
+    assert_int_equal(
+        access_decide(&caller, ACCESS_sqs_SetQueueAttributes, ACCESS_DEAD_LETTERS, &queue, NULL),
+        ACCESS_DENIED);
+    assert_int_equal(access_decide(&caller, ACCESS_sqs_SendMessage, ACCESS_OWN, &queue, NULL),
+                     ACCESS_DENIED);
+    rights_free(caller.rights);
+    arena_release(&arena);
 }
