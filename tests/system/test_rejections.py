@@ -3,9 +3,11 @@
 A record is a number. Numbers from BAD on are rejected until the destination is repaired, and most destinations then quote them."""
 import base64
 import json
+import os
 import subprocess
 import sys
 import threading
+from unittest import mock
 
 import pytest
 from harness import ACCOUNT, Cluster, iceberg, unique, wait_for, wait_until
@@ -14,6 +16,7 @@ from harness.postgres import Postgres
 from harness.redshift import Redshift
 from harness.splunk import Indexer
 from harness.store import Store
+from old_programs import programs_of, releases
 
 pytestmark = pytest.mark.cluster(deliveries=1, controllers=1, controller_settings=["lease-term=3s"])
 BAD = 777_000_000_000
@@ -24,9 +27,9 @@ KEYS = {"WEIR_ENDPOINT_KEY": "sesame", "AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_AC
 class Destination:
     """The stream, the target and the delivery have one name. Subclasses have define(), which returns the delivery's options, and arrived()."""
 
-    def __init__(self, request):
+    def __init__(self, request, cluster=None):
         self.request, self.name, self.is_repaired = request, unique("flow"), False
-        self.cluster, self.folder = request.getfixturevalue("cluster"), request.getfixturevalue("tmp_path")
+        self.cluster, self.folder = cluster or request.getfixturevalue("cluster"), request.getfixturevalue("tmp_path")
         self.cluster.create(self.name, shards=1)
         self.sent = 0
 
@@ -355,8 +358,8 @@ def test_a_worker_is_killed_in_a_retry(request):
             killed.set()
         return response
     to.ctl("delivery", "target", "update", to.name, "--s3", to.serve(kill_after_upload).removesuffix("/hook"))
-    to.retry(check=False)
-    assert killed.is_set()
+    outcome = to.retry("--timeout", "100s", check=False)
+    assert killed.is_set() and "2 accepted, 1 rejected again" in outcome.stdout, outcome
     assert (sorted(to.arrived()), data_of(to.kept())) == ([BAD + 1, BAD + 2], [to.record(BAD)])
 
 
@@ -370,7 +373,7 @@ def test_a_worker_is_killed_in_the_commit_of_a_retry(request):
         CREATE FUNCTION defer() RETURNS trigger AS $$ BEGIN SET CONSTRAINTS slow DEFERRED; RETURN NEW; END $$ LANGUAGE plpgsql;
         CREATE CONSTRAINT TRIGGER slow AFTER INSERT ON {to.table} DEFERRABLE FOR EACH ROW EXECUTE FUNCTION slow();
         CREATE TRIGGER defer BEFORE INSERT ON {to.table} FOR EACH ROW EXECUTE FUNCTION defer()""")
-    command = threading.Thread(target=lambda: to.retry(check=False))
+    command = threading.Thread(target=lambda: to.retry("--timeout", "100s", check=False))
     command.start()
     wait_for("the commit", 30, lambda: to.server.rows("SELECT 1 FROM pg_stat_activity WHERE query = 'COMMIT' AND wait_event = 'PgSleep'"))
     crash(to.cluster, "delivery-1")
@@ -444,3 +447,37 @@ def test_what_a_mapping_gives_up_is_kept(request, admin, source):
     to.retry()
     assert (to.arrived(), to.kept()) == ([1, BAD], [])
     api.delete_event_source_mapping(UUID=uuid)
+
+
+def own_cluster_of(request, programs, *settings):
+    cluster = Cluster(programs, controllers=1, deliveries=1, analysts=0, archivists=0, controller_settings=["lease-term=3s", *settings]).__enter__()
+    request.addfinalizer(cluster.__exit__)
+    return cluster
+
+
+def test_a_full_store_means_waiting(request, bin_dir):
+    to = Table(request, own_cluster_of(request, bin_dir, "rejected-bytes=64KiB")).start()
+    to.put([to.record(BAD) + " " * 100_000])
+    to.cluster.run("weir", "put", to.name, stdin=f"{to.record(1)}\n{to.record(BAD + 1)}\n")
+    wait_for("it waits", 30, lambda: "cannot keep a rejected record" in to.ctl("delivery", "describe", to.name).stdout)
+    wait_for("health says so", 30, lambda: finding(to.cluster, "rejected_store_full", to.name))
+    assert len(to.kept()) == 1
+    to.ctl("rejected", "dismiss", "--delivery", to.name)
+    wait_for("it goes on", 60, lambda: (to.arrived(), data_of(to.kept())) == ([1], [to.record(BAD + 1)]))
+
+
+def test_before_an_upgrade_is_finished_only_a_backup_lets_it_go_on(request, bin_dir):
+    cluster = own_cluster_of(request, programs_of(releases()[-1]))
+    with mock.patch.dict(os.environ, WEIR_HOLD_UPGRADE="true"):
+        cluster.upgrade(bin_dir, finishes=False)
+    backed, waiting = Table(request, cluster), Iceberg(request, cluster).start()
+    (backed.folder / "backup").mkdir()
+    backed.target("--folder", backed.folder / "backup", suffix="-backup")
+    backed.start("--backup", f"{backed.name}-backup").send(1, BAD)
+    assert backed.arrived() == [1] and any(path.is_file() for path in (backed.folder / "backup").rglob("*"))
+    cluster.run("weir", "put", waiting.name, stdin=waiting.record(BAD))
+    wait_for("it waits", 30, lambda: "waits for weirctl upgrade finish" in waiting.ctl("delivery", "describe", waiting.name).stdout)
+    waiting.sent = 1
+    cluster.run("weirctl", "upgrade", "finish")
+    waiting.send(1)
+    assert (waiting.arrived(), data_of(waiting.kept())) == ([1], [waiting.record(BAD)])
