@@ -18,6 +18,8 @@ certificates:
   extraNames: []
   # Lets the Job replace a lost CA, which locks out clients until they have the new one. The failed Job's log gives the value.
   replaceCa: ""
+  # Replaces the CA of a running cluster, in three upgrades: add, switch and remove.
+  caStep: ""
 
 # true: a broker's zone is the label topology.kubernetes.io/zone of its node, pods must spread over zones, and no two brokers or
 # controllers share a node. false: brokers get the made-up zones a, b and c, so one failure can take all replicas of a shard.

@@ -101,6 +101,8 @@ def test_a_held_cluster_goes_back_and_is_then_finished(bin_dir):
         wait_for("the hold is shown", 30, lambda: upgrade.way_back().get("ended_by") == "finish")
         assert "until 'weirctl upgrade finish', because controller-2 has hold-upgrade" in upgrade.ctl("upgrade", "check", check=False).stdout
         assert "weirctl upgrade finish" in upgrade.asks()
+        for command in ("certificate", "revoke", "user"), ("iam", "revoke-sessions", "person/ann"):
+            assert "upgrade" in upgrade.ctl(*command, check=False).stderr
         workloads.go_on()
         workloads.fetch_state(old)
 
@@ -119,6 +121,7 @@ def test_a_held_cluster_goes_back_and_is_then_finished(bin_dir):
         assert "the upgrade is finished" in upgrade.ctl("upgrade", "finish").stdout
         assert not json.loads(upgrade.ctl("upgrade", "finish", "--json").stdout)["way_back"]["possible"]
         assert not upgrade.asks()
+        upgrade.ctl("certificate", "revoke", "user")
         workloads.go_on()
         upgrade.expect_everything()
 

@@ -129,6 +129,7 @@
   {{- $settings := dict "controller-count" $root.Values.controller.replicas "broker-count" (max 6 $root.Values.broker.replicas) }}
   {{- with $root.Values.clusterId }}{{ $_ := set $settings "cluster-uuid" . }}{{ end }}
   {{- with $root.Values.certificates.replaceCa }}{{ $_ := set $settings "replace-ca" . }}{{ end }}
+  {{- with $root.Values.certificates.caStep }}{{ $_ := set $settings "ca-step" . }}{{ end }}
   {{- with ($root.Values.archive).standby }}{{ $_ := set $settings "archive-standby" . }}{{ end }}
   {{- if eq $job.metadata.name "certificates" }}{{ include "weir.env" (list (first $job.spec.template.spec.containers) $settings) }}{{ end }}
   {{- $_ := set $job.metadata "name" (printf "%s-%v-%s" $job.metadata.name $root.Release.Revision (toJson $job.spec | sha256sum | trunc 8)) }}
