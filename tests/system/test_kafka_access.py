@@ -377,11 +377,12 @@ def test_a_renewal_brings_its_own_permissions(kafka, admin):
     assert produce(connection, topic) == TOPIC_DENIED
 
 
-def test_revoked_sessions_of_a_role_lose_their_permissions(kafka, admin, cluster):
+@pytest.mark.parametrize("of_person", [False, True])
+def test_revoked_sessions_of_a_role_lose_their_permissions(kafka, admin, cluster, of_person):
     topic, role = kafka.create_topic(), unique("role")
     connection = with_token(kafka, new_session(admin, role=role), kafka.leader_id(topic))
     assert produce(connection, topic) == 0
-    cluster.run("weirctl", "iam", "revoke-sessions", role)
+    cluster.run("weirctl", "iam", "revoke-sessions", "person/admin" if of_person else role)
     assert produce(connection, topic) == TOPIC_DENIED
 
 

@@ -222,7 +222,7 @@ void register_certificate(struct iam_call *call, Weir__RightsRow__Kind of)
     } else {
         /* The clock may go back. */
         row->created_ms = max_u64(row->created_ms, all != NULL ? all->revoked_ms : 0);
-        if (strcmp(one.role, "user") == 0) {
+        if (one.role != NULL && strcmp(one.role, "user") == 0) {
             give_to_user(call, &one);
         }
     }
