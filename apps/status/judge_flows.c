@@ -363,10 +363,11 @@ static void add_open_rejected(struct judge *judge, struct phrases *p)
     const Weir__Flow *flow = p->flow;
     const char *kind = flow_kind_name(flow->kind), *reason = flow->counts->reason;
     char todo[JUDGE_TEXT_BYTES];
+    bool has_keys = flow->counts->flaws != NULL && flow->counts->flaws->has_keys;
     (void)snprintf(todo, sizeof(todo),
-                   "see them with weirctl rejected list --%s %s; then weirctl rejected retry, or "
+                   "see them with weirctl rejected list --%s %s; then weirctl %s, or "
                    "weirctl rejected dismiss",
-                   kind, flow->name);
+                   kind, flow->name, has_keys ? "delivery rewind" : "rejected retry");
     judge_add(judge, &p->about, WARNING, todo,
               "%s has rejected %" PRIu64 " record%s that nobody has retried or dismissed%s%s",
               p->who, flow->open_rejected, flow->open_rejected == 1 ? "" : "s",

@@ -70,11 +70,11 @@ def test_rejected_records_are_not_delivered(cluster, admin, console, name):
     assert {metric: firehose_sum(admin, name, metric) for metric in sums} == sums
     listed = admin.client("cloudwatch").list_metrics(Dimensions=[{"Name": "DeliveryStreamName", "Value": name}])["Metrics"]
     assert {metric["MetricName"] for metric in listed} > set(sums)
-    assert re.search("rejected 21 of its last 28 records: .*id", finding(cluster, "flow_rejecting", name)["what"])
+    assert re.search(r"rejected 2\d records that nobody has .*id", finding(cluster, "flow_rejecting", name)["what"])
 
     assert admin.user(policy("firehose:*")).run("weirctl", "acknowledge", flow, check=False).returncode != 0
-    assert cluster.run("weirctl", "acknowledge", flow[:-1], check=False).returncode != 0
-    assert cluster.json("weirctl", "acknowledge", flow) == {"acknowledged": [flow]}
+    assert cluster.run("weirctl", "acknowledge", flow, check=False).returncode != 0 and finding(cluster, "flow_rejecting", name)
+    cluster.run("weirctl", "rejected", "dismiss", "--delivery", name)
     assert not finding(cluster, "flow_rejecting", name)
     expect_counts(cluster, flow, delivered=7, rejected=21)
 

@@ -3,9 +3,10 @@ import base64
 import json
 
 import pytest
-from harness import policy, unique
+from harness import Cluster, policy, unique
 from harness.base import FAKETIME
 from harness.flows import counts_of, finding, poll, put
+from old_programs import programs_of, releases
 
 pytestmark = pytest.mark.cluster(analysts=1, controllers=1)
 SMALL = pytest.mark.cluster(analysts=1, controllers=1, controller_settings=["rejected-bytes=64KiB"])
@@ -142,3 +143,15 @@ def test_a_full_store_holds_its_flow_until_input_would_expire(own_cluster, monke
     restart_later(cluster, monkeypatch, 13 + 14 * 24 + 1)
     poll("it expires", 60, lambda: not listed(cluster, name))
     assert "lost 1 rejected record" in poll("the loss", 60, lambda: finding(cluster, "flow_dropping", "rejected record"))["what"]
+
+
+def test_there_are_no_stores_until_the_upgrade_is_finished(bin_dir):
+    with Cluster(programs_of(releases()[-1]), controllers=1, deliveries=0, analysts=1, archivists=0, controller_settings=["hold-upgrade=true"]) as cluster:
+        name = start(cluster, "orders")
+        cluster.upgrade(bin_dir, finishes=False)
+        put(cluster, name, [{"n": "early"}, {"n": 1}])
+        poll("it goes on", 60, lambda: counts_of(cluster, f"sql/{name}")["delivered"] == 1)
+        assert "upgrade is finished" in cluster.run("weirctl", "rejected", "list", "--sql", name, check=False).stderr and not stores(cluster)
+        assert "upgrade finish" in poll("a finding", 60, lambda: finding(cluster, "flow_rejecting", name))["what_to_do"]
+        cluster.finish_upgrade()
+        reject(cluster, name, "late")

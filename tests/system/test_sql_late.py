@@ -328,7 +328,7 @@ def test_health_shows_a_shard_that_holds_results_back(cluster):
     def is_reported(*, is_old):
         for key, t in (("a", next(times)), ("b", 1 if is_old else next(times))):  # in different shards
             cluster.run("weir", "put", "clocks", "--key", key, stdin=json.dumps({"t": stamp(t)}))
-        return f"none after {stamp(1)}" in cluster.run("weirctl", "health", "--json", check=False).stdout
+        return "none with a later time" in cluster.run("weirctl", "health", "--json", check=False).stdout
 
     cluster.create("clocks", 2)
     cluster.create("counted", 1)

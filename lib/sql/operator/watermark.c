@@ -503,7 +503,6 @@ bool watermark_is_stalled(const struct op *op, char *out, size_t size)
             w->held_to - w->held_from < f->idle_ms + (is_quiet ? STALL_QUIET_MS : STALL_MS)) {
             continue;
         }
-        char time[TIME_TEXT_BYTES] = "the watermark";
         if (is_quiet) {
             (void)snprintf(out, size,
                            "results wait for the WATERMARK of line %u, whose input gets no later "
@@ -514,13 +513,10 @@ bool watermark_is_stalled(const struct op *op, char *out, size_t size)
         if (f->lowest > f->reached.time) { /* it only gives the other shards time to resume */
             continue;
         }
-        if (time_is_valid(f->lowest)) {
-            (void)time_print(TYPE_TIMESTAMP, f->lowest, time);
-        }
         (void)snprintf(out, size,
                        "results wait for the WATERMARK of line %u: a shard keeps getting rows, but "
-                       "none after %s; check the clocks of its producers",
-                       s->side.time->line, time);
+                       "none with a later time; check the clocks of its producers",
+                       s->side.time->line);
         return true;
     }
     return false;
