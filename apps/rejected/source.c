@@ -1,6 +1,8 @@
 /* Reads rejected records from their source again, for a flow that has only their positions. */
 #include <stdlib.h>
 
+#include <weir/admin.h>
+
 #include "apps/rejected/cursor.h"
 #include "apps/rejected/internal.h"
 #include "base/cleanup.h"

@@ -123,7 +123,7 @@ static Weir__RejectedExtent *extent_new(uint64_t first, struct arena *arena)
         extent->floor = first;
         extent->spans = arena_take(arena, EXTENT_SPANS_MAX * sizeof(*extent->spans));
     }
-    return extent;
+    return arena->failed ? NULL : extent;
 }
 
 Weir__RejectedExtent **extents_pack(const struct extent_record *records, size_t count,
@@ -137,7 +137,7 @@ Weir__RejectedExtent **extents_pack(const struct extent_record *records, size_t 
             last->bytes >= EXTENT_BYTES || last->n_spans == EXTENT_SPANS_MAX) {
             last = all[(*out_count)++] = extent_new(record->id, arena);
         }
-        if (!arena->failed) {
+        if (last != NULL) {
             Weir__RejectedSpan span = WEIR__REJECTED_SPAN__INIT;
             span.shard = record->shard;
             span.low = span.high = record->place;
@@ -155,7 +155,7 @@ Weir__RejectedExtent **extents_pack(const struct extent_record *records, size_t 
 Weir__RejectedExtent *extent_copy_ids(const Weir__RejectedExtent *extent, struct arena *arena)
 {
     Weir__RejectedExtent *copy = extent_new(extent->open->first, arena);
-    if (!arena->failed) {
+    if (copy != NULL) {
         memcpy(copy->open->bits.data, extent->open->bits.data, EXTENT_BITS_BYTES);
     }
     return copy;

@@ -49,10 +49,10 @@ void rejections_release(struct rejections *all);
 void rejections_begin_record(struct rejections *all, const struct task_record *record,
                              struct record_source source);
 void rejections_end_record(struct rejections *all);
-/* For task_watch_rejections(). */
-void rejections_add(void *all, const struct task_rejection *rejection);
+/* For task_watch_rejections(), with the rejections as its context. */
+void rejections_add(void *context, const struct task_rejection *rejection);
 /* For lane.on_unreadable. */
-void rejections_add_unreadable(void *all, const struct lane_unreadable *record);
+void rejections_add_unreadable(void *context, const struct lane_unreadable *record);
 /* Rows that an output gets. */
 void rejections_note_rows(struct rejections *all, const struct batch *rows);
 /* After the task is settled, and before the pages are freed. */

@@ -115,7 +115,7 @@ struct server {
 
 /* retries.c; both block. */
 enum { RETRIES_PAUSE_MS = 1000 };
-void retries_poll(void *server);
+void retries_poll(void *context);                    /* the server */
 void retries_look_for_stores(struct server *server); /* sets `has_stores`, as each poll does */
 
 /* keeper.c */

@@ -1,6 +1,7 @@
 /* Encryption of a stream, and its data keys. */
 #include <stdlib.h>
 
+#include "base/check.h"
 #include "base/cleanup.h"
 #include "base/minmax.h"
 #include "controller/state/command/stream_control.h"
@@ -64,6 +65,7 @@ static bool key_is_good(struct control *c, const Weir__RingKey *key)
 static bool take_data_key(struct control *c, const Weir__RingKey *key)
 {
     const Weir__StreamControl__Encryption *in = c->in->encryption;
+    CHECK(key != NULL);
     const Weir__RingKeyVersion *version = ring_key_newest(key);
     if (ring_key_wrapped_newest(key, c->attributes)) {
         return true;

@@ -1,6 +1,8 @@
 /* What the active controller must know of the command REJECTED (rejected.c). Pure. */
 #pragma once
 
+#include <stdbool.h>
+
 #include "proto/schema/rejected.pb-c.h"
 
 enum {
