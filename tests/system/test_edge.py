@@ -329,7 +329,7 @@ def test_each_mistake_is_named_and_loses_nothing(edge, centre):
                           (("--compression", "gzip"), "zstd or none")]:
         assert said in link.create(*options, check=False).stderr
     assert "--into STREAM" in link.delivery("create", "--stream", link.name, "--target", link.name, check=False).stderr
-    assert "WEIR_ENDPOINT_KEY" in link.target("update", secret="", check=False).stderr
+    assert "WEIR_ENDPOINT_KEY" in link.target("update", secret="two words", check=False).stderr
     assert "--ca-file" in link.target("update", ca=os.devnull, check=False).stderr
     assert "--weir" in link.target("update", address="https://centre.example", check=False).stderr
 

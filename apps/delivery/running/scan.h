@@ -3,6 +3,7 @@
 #pragma once
 
 #include <weir/app.h>
+#include <weir/reader.h>
 
 #include "apps/analytics/live/merge.h"
 #include "apps/delivery/window/precedence.h"
