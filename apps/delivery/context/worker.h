@@ -191,9 +191,9 @@ struct plan *plan_fetch(struct worker *worker, const char *name, uint32_t versio
 /* notify.c */
 
 /* Tells a trouble of the whole delivery that keeps it from delivering; "": that is over. */
-void delivery_block(struct delivery *delivery, const char *trouble);
+void delivery_block(struct delivery *delivery, const char *why);
 /* Logs a risk that does not keep it from delivering, and reports that as its trouble for `ms`. */
-void delivery_warn(struct delivery *delivery, uint32_t ms, const char *text);
+void delivery_warn(struct delivery *delivery, uint32_t ms, const char *why);
 /* Records are lost, which health reports. Any thread. */
 void delivery_count_gap(struct delivery *delivery);
 /* The delivery has failed: starts the probes that tell whether that is so only for this worker. */

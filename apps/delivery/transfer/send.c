@@ -37,7 +37,6 @@ static enum place_role role_of(const struct sending *s, enum window_part part)
                                                                               : PLACE_BACKUP;
 }
 
-/* Whether its rejected records also go into error objects: beside the data, or in the backup. */
 static bool has_error_objects(const struct sending *s)
 {
     return s->transfer->second_try == NULL && (s->plan->spec.backup[0] != '\0' || keeps_objects(s));
@@ -99,6 +98,14 @@ static void note_put(struct transfer *t, enum status status, enum objects_failur
     }
 }
 
+static void hide_key_values(const struct sending *s, const struct made_object *made,
+                            const struct place *place, enum status status, struct error *error)
+{
+    if (status != STATUS_OK && place != NULL && made->is_data && s->plan->spec.key_count > 0) {
+        object_hide_name(&place->target, error);
+    }
+}
+
 /* `is_own`: it has records of the part that is sent, and not just the errors of some. */
 static enum sent put_until_done(const struct sending *s, enum place_role role,
                                 const struct group *group, const struct made_object *made,
@@ -116,10 +123,7 @@ static enum sent put_until_done(const struct sending *s, enum place_role role,
         enum status search = fits && earlier.size == 0
                                  ? find_earlier_object(s, &place->target, group, &earlier, &why)
                                  : STATUS_OK;
-        bool has_values = fits && made->is_data && s->plan->spec.key_count > 0;
-        if (has_values && search != STATUS_OK) {
-            object_hide_name(&place->target, &why);
-        }
+        hide_key_values(s, made, place, search, &why);
         if (status_is_retryable(search) || search == STATUS_CANCELLED) {
             place_drop(place);
             note_put(t, search, OBJECTS_NOT_SENT);
@@ -136,9 +140,7 @@ static enum sent put_until_done(const struct sending *s, enum place_role role,
         enum objects_failure failure =
             fits ? objects_last_failure(sink_objects(s->sink)) : OBJECTS_NOT_SENT;
         note_put(t, status, failure);
-        if (has_values && status != STATUS_OK) {
-            object_hide_name(&place->target, &error);
-        }
+        hide_key_values(s, made, place, status, &error);
         bool is_bad_name = status == STATUS_VALIDATION && made->is_data &&
                            blames_key_values(s, &place->target, object);
         place_drop(place);

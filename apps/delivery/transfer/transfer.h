@@ -32,7 +32,7 @@ struct retry {
 void retry_wait(struct retry *retry, struct lane *lane, const struct sink *sink, const char *why);
 /* Something works: the trouble is over. */
 void retry_done(struct retry *retry, struct lane *lane);
-void lane_tell(struct lane *lane, const char *trouble);
+void lane_tell(struct lane *lane, const char *why);
 
 enum { TRANSFER_RANGE_BYTES = 256, REPEATS_SHOWN_MS = 3600 * 1000 };
 
