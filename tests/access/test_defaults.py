@@ -67,6 +67,10 @@ def test_a_key_takes_its_grants_at_once(cluster, teams):
     user.kinesis.put_record(StreamName="shop-orders", PartitionKey="k", Data="1")
 
 
+def test_an_administrators_key_creates_a_user_without_permissions(cluster):
+    assert "may do nothing yet" in Administrator(cluster).run("weirctl", "key", "create", unique("user")).stderr
+
+
 @pytest.mark.parametrize("options", ["--allow put", "--allow write:orders", "--allow put:a/b", "--allow put:", "--allow team:none",
                                      "--allow put:orders --app billing", "--allow put:orders --policy None"])
 def test_a_wrong_grant_leaves_no_user(cluster, options):

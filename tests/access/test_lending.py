@@ -352,14 +352,14 @@ def test_an_empty_stream_that_was_left_needs_no_permission(site, people):
 
 
 def test_another_iceberg_table_is_another_destination(site, people):
-    """As with a bucket, new records follow an update by anybody who manages Firehose streams and may use the key."""
+    """As with a bucket, records follow an update only by those who may also read them."""
     with Attempt(site) as a:
         a.create(a.admin, IcebergDestinationConfiguration=a.iceberg("private"), DeliveryStreamEncryptionConfigurationInput=a.encryption)
         a.update(people["keyless"], IcebergDestinationUpdate=a.iceberg("private"))
         for user in people.values():
-            if "-deliveries" not in user.may or user.name == "keyless":
+            if not {"-deliveries", "records"} <= user.may:
                 assert is_denied(lambda who: a.update(who, IcebergDestinationUpdate=a.iceberg(a.own)), user), user.name
-        a.update(people["AmazonKinesisFirehoseFullAccess"], IcebergDestinationUpdate=a.iceberg(a.own))
+        a.update(people["WeirFullAccess"], IcebergDestinationUpdate=a.iceberg(a.own))
         wait_for("a record after the update", 60, lambda: a.feed(marked("records")) or marks_in(a.arrived()))
 
 

@@ -44,7 +44,13 @@ int run_key_create(struct program *program, const char *const *words)
     if (made != EXIT_CODE_OK) {
         return made;
     }
-    if (weir_key_create(program->client, words[0], program->timeout_ms, &key, &error) != WEIR_OK) {
+    enum weir_status status =
+        weir_key_create(program->client, words[0], program->timeout_ms, &key, &error);
+    /* The controllers create the user only for an administrator's certificate. */
+    if (status == WEIR_NOT_FOUND && iam_try_create_user(program, words[0])) {
+        status = weir_key_create(program->client, words[0], program->timeout_ms, &key, &error);
+    }
+    if (status != WEIR_OK) {
         return program_error(program, &error);
     }
     int code = EXIT_CODE_OK;
