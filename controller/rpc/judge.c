@@ -400,7 +400,7 @@ bool judge_call(struct controller *c, struct session_call *call, const ProtobufC
                             name);
         return false;
     }
-    if (stream_is_of_rejected(name) && call->method != RPC_DELETE_STREAM) {
+    if (name[0] != '\0' && stream_is_of_rejected(name) && call->method != RPC_DELETE_STREAM) {
         session_reply_error(call, STATUS_DENIED, NULL,
                             "%.128s is a name for the cluster's stores of rejected records", name);
         return false;
