@@ -43,6 +43,11 @@ bool doubts_none(const struct doubts *d)
     return rights_version(d->rights) != RIGHTS_UNKNOWN && why(d) == DOUBT_NONE;
 }
 
+bool doubts_is_behind(const struct doubts *d)
+{
+    return why(d) == DOUBT_BEHIND;
+}
+
 /* Of those that live, as far as we know. */
 static bool hears_most_brokers(const struct doubts *d)
 {

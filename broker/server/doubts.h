@@ -35,6 +35,8 @@ NODISCARD enum status doubts_begin(struct doubts *doubts);
 
 /* It has rights, and may go by them. */
 bool doubts_none(const struct doubts *doubts);
+/* It knows that it has missed a change. */
+bool doubts_is_behind(const struct doubts *doubts);
 
 /* The versions of rights and keys that this broker has, and that another one has. */
 void doubts_tell(const struct doubts *doubts, uint64_t *rights, uint64_t *keys);

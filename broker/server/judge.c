@@ -162,7 +162,8 @@ NODISCARD static enum status decide(const struct judge *j, const struct session_
     if (!is_judged(call)) {
         return STATUS_OK;
     }
-    if (is_in_doubt(j, call)) {
+    /* The missed change may revoke an administrator. One can still ask what is wrong here. */
+    if (is_in_doubt(j, call) || (resource->kind != ARN_CLUSTER && doubts_is_behind(j->doubts))) {
         memcpy(why, IN_DOUBT, sizeof(IN_DOUBT));
         return STATUS_UNAVAILABLE;
     }

@@ -3,19 +3,25 @@
 and controllers that are away refuse nobody. The network is that of partition.py.
 
 usage: cut_off.py --bin DIR"""
+import concurrent.futures
+import ctypes
 import json
+import pathlib
 import re
 import subprocess
 import sys
 import time
+import uuid
 
 from cluster import arguments_of, expect, need_program, own_hub, run_all, wait_for, wait_until
 from harness.base import expect_throughout
-from harness.bridged import bridged_cluster
+from harness.bridged import bridged_cluster, setting
 from harness.load import Load
 from harness.network import HUB, address
+from wire import READ, Wire, field
 
 ORDERS = "orders"
+ORDERS_SHARD = 1 << 32  # of the cluster's first stream
 
 
 class World:
@@ -46,6 +52,20 @@ class World:
             return ""
         return re.search(r'"__type":\s*"([^"]*)"', body)[1].split("#")[-1]
 
+    def read_as_administrator(self):
+        """The reply of broker-1. Asked by a thread in the network of broker-2."""
+        def read():
+            with open(f"/proc/{self.network.holders['broker-2'].pid}/ns/net", "rb") as namespace:
+                expect(ctypes.CDLL(None).setns(namespace.fileno(), 0) == 0, "cannot enter the network of broker-2")
+            facts = pathlib.Path(self.cluster.dir, "cluster").read_text(encoding="utf-8")
+            wire = Wire(int(setting(self.cluster, "broker-1", "listen-port")), self.cluster.env, host=address(1),
+                        cluster=uuid.UUID(re.search("uuid=(.*)", facts)[1]).bytes)
+            reply = wire.call(READ, field(1, ORDERS_SHARD), number=2)[1]
+            wire.close()
+            return reply
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            return pool.submit(read).result()
+
     def wait_put(self, broker, wanted, seconds=20):
         wait_until(lambda: self.put(broker) == wanted, seconds, lambda: f"broker-{broker} says {self.put(broker)!r}, not {wanted!r}")
 
@@ -67,9 +87,11 @@ def a_right_that_is_taken_away(world):
         world.network.cut(1, HUB)
         world.network.cut(HUB, 1)
         expect_throughout(1, lambda: world.put(1) == "", "a broker that is cut off refuses before anything has changed")
+        expect(b"who may do what" not in world.read_as_administrator(), "an administrator is refused before anything has changed")
         took = world.forbid()
         said = world.put(1)
         expect(said == "ServiceUnavailableException", f"broker-1 is behind, and says {said!r}")
+        expect(b"who may do what" in world.read_as_administrator(), "broker-1 may have missed a revocation, and serves an administrator")
         expect({world.put(broker) for broker in (2, 3)} == {"AccessDeniedException"}, "others go by old rights")
     finally:
         world.network.heal()

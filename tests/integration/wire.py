@@ -38,7 +38,8 @@ def frame(kind, call, method, body=b"", attachment=b"", magic=0x57, version=1, l
 class Wire:
     """A connection with a certificate; hello=False leaves out the first call."""
 
-    def __init__(self, port, env, hello=True, cert=None, key=None, ca=None, cluster=None, name="admin", has_certificate=True):
+    def __init__(self, port, env, hello=True, cert=None, key=None, ca=None, cluster=None, name="admin", has_certificate=True,
+                 host="127.0.0.1"):
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.minimum_version = ssl.TLSVersion.TLSv1_3
         context.check_hostname = False
@@ -47,7 +48,7 @@ class Wire:
             context.load_cert_chain(cert or env["WEIR_CERT"], key or env["WEIR_KEY"])
         else:
             context.set_alpn_protocols(["weir-key"])
-        raw = socket.create_connection(("127.0.0.1", port), 5)
+        raw = socket.create_connection((host, port), 5)
         raw.settimeout(5)
         raw.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.socket = context.wrap_socket(raw)
