@@ -121,6 +121,7 @@ static void resend_fired(struct net_timer *timer)
     struct controller *c = CONTAINER_OF(timer, struct node, hashes_timer)->controller;
     stamps_save(c);
     hashes_send(c);
+    site_stage_look(c);
     status_ignore(
         net_timer_start(c->options.loop, timer, controller_now(c) + RESEND_MS, resend_fired),
         "the timer has had its place in the heap");

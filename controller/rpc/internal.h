@@ -55,6 +55,7 @@ struct node {
     struct site_stage {
         uint64_t transfer, offset; /* of the state that is arriving */
         uint64_t staged_id;        /* of the start that this controller is ready for, or 0 */
+        uint64_t revoked_look_ms;  /* when the file site-revoked is read next; UINT64_MAX: never */
         struct site_check *check;  /* under way on another thread, or NULL */
     } site;
 

@@ -18,6 +18,7 @@
 #define SITE_FILE_NEXT    "site-next"
 #define SITE_FILE_DECIDED "site-decided"
 #define SITE_FILE_START   "site-start"
+#define SITE_FILE_REVOKED "site-revoked"
 
 static void site_files_state_path(const char *dir, uint64_t id, char out[PATH_MAX])
 {
@@ -25,8 +26,9 @@ static void site_files_state_path(const char *dir, uint64_t id, char out[PATH_MA
 }
 
 /* *out is NULL if there is no such file. */
-static enum status site_files_read(const char *dir, const char *name, Weir__SiteStart **out,
-                                   struct error *error)
+static enum status site_files_unpack(const char *dir, const char *name,
+                                     const ProtobufCMessageDescriptor *type, ProtobufCMessage **out,
+                                     struct error *error)
 {
     char path[PATH_MAX];
     struct error why;
@@ -40,14 +42,40 @@ static enum status site_files_read(const char *dir, const char *name, Weir__Site
     size_t size = strlen(text) / 2;
     AUTO(free_pointer) uint8_t *packed = malloc(size + 1);
     if (packed != NULL && hex_read(text, size, packed)) {
-        *out = weir__site_start__unpack(NULL, size, packed);
-    }
-    if (*out != NULL && (*out)->home == NULL) {
-        weir__site_start__free_unpacked(*out, NULL);
-        *out = NULL;
+        *out = protobuf_c_message_unpack(type, NULL, size, packed);
     }
     return *out != NULL ? STATUS_OK
                         : error_set(error, STATUS_CORRUPT, "%s: cannot be understood", path);
+}
+
+static enum status site_files_pack(const char *dir, const char *name,
+                                   const ProtobufCMessage *message, struct error *error)
+{
+    size_t size = protobuf_c_message_get_packed_size(message);
+    AUTO(free_pointer) uint8_t *packed = malloc(size + 1);
+    AUTO(free_pointer) char *text = calloc(1, 2 * size + 1);
+    AUTO(close_fd) int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (packed == NULL || text == NULL || fd < 0) {
+        return error_set(error, STATUS_IO, "%s/%s: %s", dir, name, strerror(errno));
+    }
+    hex_write(packed, protobuf_c_message_pack(message, packed), text);
+    return text_file_store(fd, dir, name, text, error);
+}
+
+/* *out is NULL if there is no such file. */
+static enum status site_files_read(const char *dir, const char *name, Weir__SiteStart **out,
+                                   struct error *error)
+{
+    ProtobufCMessage *message = NULL;
+    enum status status =
+        site_files_unpack(dir, name, &weir__site_start__descriptor, &message, error);
+    *out = (Weir__SiteStart *)message;
+    if (*out != NULL && (*out)->home == NULL) {
+        weir__site_start__free_unpacked(*out, NULL);
+        *out = NULL;
+        return error_set(error, STATUS_CORRUPT, "%s/%s: cannot be understood", dir, name);
+    }
+    return status;
 }
 
 static enum status site_files_rename(const char *dir, const char *from, const char *to,
@@ -78,18 +106,13 @@ enum status site_files_stage(const char *dir, const Weir__SiteStart *start, cons
                              struct error *error)
 {
     char path[PATH_MAX];
-    size_t size = weir__site_start__get_packed_size(start);
-    AUTO(free_pointer) uint8_t *packed = malloc(size + 1);
-    AUTO(free_pointer) char *text = calloc(1, 2 * size + 1);
     AUTO(close_fd) int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     site_files_state_path(dir, start->id, path);
-    if (packed == NULL || text == NULL || fd < 0 ||
-        (state != NULL && (rename(state, path) != 0 || fsync(fd) != 0))) {
+    if (fd < 0 || (state != NULL && (rename(state, path) != 0 || fsync(fd) != 0))) {
         return error_set(error, STATUS_IO, "%s: %s", path, strerror(errno));
     }
     site_files_drop_state(dir, SITE_FILE_NEXT, start->id);
-    hex_write(packed, weir__site_start__pack(start, packed), text);
-    return text_file_store(fd, dir, SITE_FILE_NEXT, text, error);
+    return site_files_pack(dir, SITE_FILE_NEXT, &start->base, error);
 }
 
 uint64_t site_files_staged_id(const char *dir)
@@ -107,6 +130,28 @@ uint64_t site_files_staged_id(const char *dir)
 enum status site_files_decide(const char *dir, struct error *error)
 {
     return site_files_rename(dir, SITE_FILE_NEXT, SITE_FILE_DECIDED, error);
+}
+
+enum status site_files_store_revoked(const char *dir, const Weir__CmdRights *rows,
+                                     struct error *error)
+{
+    char path[PATH_MAX];
+    if (rows->n_rows > 0) {
+        return site_files_pack(dir, SITE_FILE_REVOKED, &rows->base, error);
+    }
+    (void)snprintf(path, sizeof(path), "%s/" SITE_FILE_REVOKED, dir);
+    return unlink(path) == 0 || errno == ENOENT
+               ? STATUS_OK
+               : error_set(error, STATUS_IO, "%s: %s", path, strerror(errno));
+}
+
+enum status site_files_read_revoked(const char *dir, Weir__CmdRights **out, struct error *error)
+{
+    ProtobufCMessage *message = NULL;
+    enum status status =
+        site_files_unpack(dir, SITE_FILE_REVOKED, &weir__cmd_rights__descriptor, &message, error);
+    *out = (Weir__CmdRights *)message;
+    return status;
 }
 
 static enum status site_files_leave_log(const char *dir, const Weir__SiteStart *start,

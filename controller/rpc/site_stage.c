@@ -11,6 +11,7 @@
 #include <uv.h>
 
 #include "base/cleanup.h"
+#include "base/minmax.h"
 #include "base/trace.h"
 #include "controller/context/rights.h"
 #include "controller/raft/backup.h"
@@ -173,25 +174,29 @@ static void stage_check_free(struct site_check *check)
     free(check);
 }
 
-/* A standby accepts the primary's certificates, so it takes over the primary's revocations. If this
- * command fails, the next proof proposes it again. */
-static void stage_take_revocations(struct controller *c, const struct site_check *check)
+/* Returns how many of these rows of certificates our rights lack, and moves those to the front. The
+ * active controller proposes them. If that command fails, the next call does so again. */
+static size_t stage_take_revocations(struct controller *c, Weir__RightsRow **rows, size_t count)
 {
     enum { ROWS_AT_ONCE = 1000 };
     const struct rights *rights = rights_now(c);
-    Weir__CmdRights change = WEIR__CMD_RIGHTS__INIT;
-    change.version = rights_version(rights);
-    change.rows = check->certificates;
-    for (size_t i = 0; i < check->certificate_count && change.n_rows < ROWS_AT_ONCE; i++) {
-        Weir__RightsRow *row = check->certificates[i];
+    size_t lacking = 0;
+    for (size_t i = 0; i < count; i++) {
+        Weir__RightsRow *row = rows[i];
         const Weir__RightsRow *own = rights_find(rights, row->kind, row->name);
         if (own == NULL || own->revoked_ms < row->revoked_ms) {
-            change.rows[change.n_rows++] = row;
+            rows[i] = rows[lacking];
+            rows[lacking++] = row;
         }
     }
-    if (change.n_rows > 0) {
+    Weir__CmdRights change = WEIR__CMD_RIGHTS__INIT;
+    change.version = rights_version(rights);
+    change.rows = rows;
+    change.n_rows = min_u64(lacking, ROWS_AT_ONCE);
+    if (c->active && lacking > 0 && change.version != 0) {
         command_of_ours(c, &COMMAND(RIGHTS, rights, &change), 1);
     }
+    return lacking;
 }
 
 static void stage_check_done(uv_work_t *work, int code)
@@ -207,8 +212,8 @@ static void stage_check_done(uv_work_t *work, int code)
         reply.release = (char *)(uintptr_t)&WEIR_SOFTWARE[strlen("weir ")];
         c->node->site.staged_id = check->start != NULL ? check->start->id : c->node->site.staged_id;
         reply_message(check->call, &reply.base);
-        if (c->active && check->start == NULL && !check->arena.failed) {
-            stage_take_revocations(c, check);
+        if (check->start == NULL && !check->arena.failed) { /* it accepts the same certificates */
+            (void)stage_take_revocations(c, check->certificates, check->certificate_count);
         }
     }
     stage_check_free(check);
@@ -314,13 +319,54 @@ void handle_site_stage(struct controller *c, struct session_call *call, Weir__Si
 
 /* ---- starting over ---- */
 
+/* The new metadata may lack a revocation: one that was made here while the primary was down. */
+static enum status stage_store_revoked(struct controller *c, struct error *error)
+{
+    const struct rights *rights = rights_now(c);
+    Weir__CmdRights kept = WEIR__CMD_RIGHTS__INIT;
+    kept.n_rows = rights_count(rights, WEIR__RIGHTS_ROW__KIND__CERTIFICATE);
+    AUTO(arena_release) struct arena arena = {0};
+    kept.rows = arena_take(&arena, (kept.n_rows + 1) * sizeof(Weir__RightsRow *));
+    if (kept.rows == NULL) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    for (size_t i = 0; i < kept.n_rows; i++) {
+        kept.rows[i] =
+            (Weir__RightsRow *)(uintptr_t)rights_at(rights, WEIR__RIGHTS_ROW__KIND__CERTIFICATE, i);
+    }
+    /* Without any, the file of an earlier start may still wait. */
+    return kept.n_rows == 0 ? STATUS_OK : site_files_store_revoked(c->options.dir, &kept, error);
+}
+
+/* Each controller keeps its file until the new metadata has all of it. */
+static void stage_restore_revoked(struct controller *c)
+{
+    enum { AGAIN_MS = 200 };
+    Weir__CmdRights *kept = NULL, none = WEIR__CMD_RIGHTS__INIT;
+    struct error error;
+    if (controller_now(c) < c->node->site.revoked_look_ms) {
+        return;
+    }
+    enum status status = site_files_read_revoked(c->options.dir, &kept, &error);
+    bool waits = kept != NULL && stage_take_revocations(c, kept->rows, kept->n_rows) > 0;
+    if (kept != NULL && !waits) {
+        status = site_files_store_revoked(c->options.dir, &none, &error);
+    }
+    if (status != STATUS_OK) {
+        trace(TRACE_ERROR, "site", "check weirctl certificate list: %s", error.text);
+    }
+    c->node->site.revoked_look_ms = waits ? controller_now(c) + AGAIN_MS : UINT64_MAX;
+    weir__cmd_rights__free_unpacked(kept, NULL);
+}
+
 static void stage_start_over_if(struct controller *c, uint64_t decided_id)
 {
     struct error error;
     if (decided_id == 0 || decided_id != c->node->site.staged_id || c->node->site.check != NULL) {
         return;
     }
-    if (site_files_decide(c->options.dir, &error) != STATUS_OK) {
+    if (stage_store_revoked(c, &error) != STATUS_OK ||
+        site_files_decide(c->options.dir, &error) != STATUS_OK) {
         c->options.failed(c->options.data, RAFT_NODE_EXIT_RETRY, &error);
         return;
     }
@@ -334,6 +380,7 @@ void site_stage_look(struct controller *c)
     if (site != NULL && site->next != NULL && site->next->step == START_STEP(DECIDED)) {
         stage_start_over_if(c, site->next->id);
     }
+    stage_restore_revoked(c);
 }
 
 void site_stage_greet(struct controller *c, const struct session *session)

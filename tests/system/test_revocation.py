@@ -226,11 +226,14 @@ def test_the_manual_revokes_the_shared_certificate_and_replaces_a_lost_ca(own_cl
 def test_a_revocation_reaches_the_standby(pytestconfig):
     with two_sites(pytestconfig.getoption("--bin")) as sites:
         a, b = sites.a, sites.b
-        ann = issue(a, "ann", "--role", "admin")
+        ann, bob = issue(a, "ann", "--role", "admin"), issue(a, "bob", "--role", "admin")
         assert not is_refused(b, ann)
         a.run("weirctl", "certificate", "revoke", "ann")
         again = issue(a, "ann", "--role", "admin")
         wait_for("the standby refuses her, but not her new certificate", 90, lambda: is_refused(b, ann) and not is_refused(b, again))
         sites.cut_power(a)
+        b.run("weirctl", "certificate", "revoke", "bob")
         sites.ctl(b, "site takeover --accept-loss")
         assert is_refused(b, ann) and not is_refused(b, again)
+        assert is_refused(b, bob), "the takeover has forgotten what was revoked at the standby"
+        wait_for("the file is deleted", 30, lambda: not list(pathlib.Path(b.dir).glob("controller-*/data/site-revoked")))

@@ -27,6 +27,7 @@ enum {
     STANDBY_PROOF_LAGS = 10,
     STANDBY_PROOF_MS_MIN = 10000,
     STANDBY_PROOF_MS_MAX = 600000,
+    STANDBY_PROOF_SHARE = 50, /* early proofs take at most this part of the time */
     STANDBY_RETRY_MS = 3000,
     STANDBY_SLACK_MS = 15000, /* before it counts as silent */
     STANDBY_CONTROLLERS_MAX = 16,
@@ -49,8 +50,9 @@ struct standby {
     char release[STANDBY_RELEASE_BYTES];
     uint64_t claims_ms, look_ms, proof_ms, report_ms, clean_ms, start_ms;
     uint64_t proven_ms, proof_took_ms;
-    uint64_t reported_ms; /* the time_ms of the report that it has last stored; 0: not known */
-    uint64_t twin_ms;     /* until then it reports that another standby has its name */
+    uint64_t proven_state_ms; /* the time in the name of the newest state at the last proof */
+    uint64_t reported_ms;     /* the time_ms of the report that it has last stored; 0: not known */
+    uint64_t twin_ms;         /* until then it reports that another standby has its name */
 
     /* For the next start. */
     uint64_t claimed_line, claimed_ms, offered_ms;
@@ -232,13 +234,27 @@ static bool standby_is_early(enum status status)
     return status == STATUS_STALE || status == STATUS_BUSY;
 }
 
+static uint64_t standby_newest_state_ms(const struct standby *s)
+{
+    return s->lines.primary != NULL ? archive_name_time(s->lines.primary->state.text) : 0;
+}
+
+/* A new state may revoke a certificate, so it is proven early if that is cheap. */
+static bool standby_proof_is_due(const struct standby *s, uint64_t now_ms)
+{
+    uint64_t pause_ms = max_u64(STANDBY_PROOF_MS_MIN, STANDBY_PROOF_SHARE * s->proof_took_ms);
+    return now_ms >= s->proof_ms || (s->proven_ms != 0 && now_ms >= s->proven_ms + pause_ms &&
+                                     standby_newest_state_ms(s) > s->proven_state_ms);
+}
+
 static void standby_prove(struct standby *s)
 {
     uint64_t began_ms = clock_steady_ms();
-    if (began_ms < s->proof_ms) {
+    if (!standby_proof_is_due(s, began_ms)) {
         return;
     }
     struct error error = {0};
+    s->proven_state_ms = standby_newest_state_ms(s);
     enum status status = standby_fetch_newest(s, "", &error);
     status = status == STATUS_OK ? standby_stage_all(s, 0, &error) : status;
     buf_release(&s->state.file);
