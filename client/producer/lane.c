@@ -149,7 +149,7 @@ static void batch_failed(struct producer_batch *batch, enum status status)
 {
     struct weir_producer *producer = batch->lane->producer;
     if (producer->gone && status == STATUS_TIMEOUT) {
-        batch_done(batch, STATUS_NOT_FOUND, "the stream was deleted");
+        batch_done(batch, STATUS_NOT_FOUND, "the stream was deleted, or access to it was lost");
     } else if (producer->ending && status == STATUS_TIMEOUT) {
         batch_done(batch, STATUS_CANCELLED, "the producer was closed before it could be sent");
     } else if (status == STATUS_TIMEOUT) {

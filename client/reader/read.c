@@ -251,7 +251,7 @@ void reader_look(struct weir_reader *reader)
         return;
     }
     if (is_deleted(reader)) {
-        reader_fail(reader, STATUS_NOT_FOUND, "the stream was deleted");
+        reader_fail(reader, STATUS_NOT_FOUND, "the stream was deleted, or access to it was lost");
     } else if (reader->opening.opened != NULL || reader->resolve_again) {
         ask_start(reader);
     } else if (reader->get.waiting && reader->get.confirm) {

@@ -2,12 +2,13 @@
 import json
 import pathlib
 import re
+import subprocess
 
 import pytest
 from bad_input import certificate
 from console_client import Browser
 
-from harness import Administrator, Caller, unique
+from harness import Administrator, Caller, patient, unique
 
 from .entries import is_denied
 
@@ -65,6 +66,18 @@ def test_a_key_takes_its_grants_at_once(cluster, teams):
     assert is_denied(lambda: user.kinesis.put_record(StreamName="shop-orders", PartitionKey="k", Data="1"))
     cluster.run("weirctl", "key", "create", user.name, "--allow", "put:shop-orders")
     user.kinesis.put_record(StreamName="shop-orders", PartitionKey="k", Data="1")
+
+
+def test_a_reader_is_told_that_it_may_have_lost_its_grant(cluster, teams):
+    user, _ = new_key(cluster, "--allow", "read:shop-orders")
+    with subprocess.Popen([f"{cluster.bin}/weir", "get", "shop-orders", "--follow"], env=user.env, text=True,
+                          stdout=subprocess.PIPE, stderr=subprocess.PIPE) as reader:
+        try:
+            assert reader.stdout.readline()
+            cluster.run("weirctl", "iam", "revoke", user.name, "read", "shop-orders")
+            assert re.search("access to it was lost|not authorized", reader.communicate(timeout=patient(60))[1])
+        finally:
+            reader.kill()
 
 
 def test_an_administrators_key_creates_a_user_without_permissions(cluster):

@@ -117,8 +117,9 @@ static PyObject *start_put(struct weir_producer *producer, struct weir_record *r
                            ? "a key must not be empty, and a hash key must be in range(2**128)"
                        : status == WEIR_TOO_LARGE
                            ? "a key has at most 1,024 bytes, and key and data together 10 MiB"
-                       : status == WEIR_NOT_FOUND ? "the stream was deleted"
-                                                  : NULL;
+                       : status == WEIR_NOT_FOUND
+                           ? "the stream was deleted, or access to it was lost"
+                           : NULL;
     return status == WEIR_BUSY ? none() : none_or_raise(status, text);
 }
 
