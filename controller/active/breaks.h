@@ -20,7 +20,7 @@ struct breaks {
 struct breaks breaks_find(struct controller *c, struct arena *arena);
 
 /* Notes that the resource `name` of this `kind` ("stream", "user") is affected. The text says what
- * will change and what to do, in up to 400 bytes. Everything is copied. */
+ * will change and what to do, in about 400 bytes. Everything is copied. */
 void breaks_add(struct breaks *found, const char *kind, const char *name, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
 

@@ -5,13 +5,12 @@
 #include "controller/state/implied.h"
 #include "lib/iam/rights/survey.h"
 
-enum { STOPS_TEXT_BYTES = 220 }; /* further actions are only counted */
+enum { STOPS_TEXT_BYTES = 220 }; /* further actions are named without an example */
 
 /* The actions that may stop one caller. */
 struct stops {
     struct arena *arena;
     struct bytes text[2]; /* by its boundary, and by keys and endpoints */
-    unsigned more[2];
 };
 
 static void add_stop(void *context, const struct implied_stop *stop)
@@ -19,17 +18,16 @@ static void add_stop(void *context, const struct implied_stop *stop)
     struct stops *stops = context;
     const Weir__RightsRow *limit = stop->limit;
     struct bytes *text = &stops->text[limit != NULL];
-    if (text->size > STOPS_TEXT_BYTES) {
-        stops->more[limit != NULL]++;
-        return;
-    }
     const char *where = limit == NULL                                ? ""
                         : limit->kind == WEIR__RIGHTS_ROW__KIND__KEY ? " on key "
                                                                      : " through endpoint ";
     *text = arena_format(
-        stops->arena, "%s%s%s%s%s (for %s%s%s)", text->size == 0 ? "" : (const char *)text->data,
-        text->size == 0 ? "" : ", ", stop->action, where, limit == NULL ? "" : limit->name,
-        stop->operation, stop->when[0] == '\0' ? "" : " ", stop->when);
+        stops->arena, "%s%s%s%s%s", text->size == 0 ? "" : (const char *)text->data,
+        text->size == 0 ? "" : ", ", stop->action, where, limit == NULL ? "" : limit->name);
+    if (text->size > 0 && text->size <= STOPS_TEXT_BYTES) {
+        *text = arena_format(stops->arena, "%s (for example in %s%s%s)", (const char *)text->data,
+                             stop->operation, stop->when[0] == '\0' ? "" : " ", stop->when);
+    }
 }
 
 static void add_caller(struct breaks *found, struct implied_survey *survey, size_t index)
@@ -45,10 +43,8 @@ static void add_caller(struct breaks *found, struct implied_survey *survey, size
     implied_each_stop(survey, index, add_stop, &stops);
     for (size_t i = 0; i < sizeof(limits) / sizeof(*limits); i++) {
         if (stops.text[i].size > 0) {
-            breaks_add(found, kinds[row->kind], row->name,
-                       "%s must allow what it uses of %s%s%.0u%s", limits[i],
-                       (const char *)stops.text[i].data, stops.more[i] > 0 ? ", and " : "",
-                       stops.more[i], stops.more[i] > 0 ? " more" : "");
+            breaks_add(found, kinds[row->kind], row->name, "%s must allow what it uses of %s",
+                       limits[i], (const char *)stops.text[i].data);
         }
     }
     found->arena->failed |= arena.failed;

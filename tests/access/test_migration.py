@@ -101,6 +101,9 @@ def test_what_ran_goes_on_and_nobody_gains(old):
     old.roll()
     work()
     late = old.key("late")  # the rules of 1.3 still hold
+    warned = old.ctl("key create warned").stderr
+    old.ctl(re.search("iam detach .*", warned)[0])
+    assert "may do nothing yet" in old.ctl("key create warned").stderr and "warning" not in old.ctl("key create default").stderr
     assert IMPLIED not in old.policies(web) and "least_privilege" not in old.ctl("upgrade check", check=False).stdout
     old.finish()
     work()
@@ -168,6 +171,10 @@ def test_the_check_names_who_will_be_stopped(old):
     bounded, producer, free = (admin.user(policy(action)) for action in ("firehose:Create*", "firehose:Put*", "kinesis:PutRecords"))
     for user, boundary in (bounded, "AmazonKinesisFirehoseFullAccess"), (free, "AmazonKinesisFullAccess"):
         admin.iam.put_user_permissions_boundary(UserName=user.name, PermissionsBoundary=f"arn:aws:iam::aws:policy/{boundary}")
+    broad = admin.user(policy("*"))
+    streams = document([{"Effect": "Allow", "Action": ["kinesis:*", "firehose:*"], "Resource": "*"}])
+    boundary = admin.iam.create_policy(PolicyName="streams", PolicyDocument=streams)
+    admin.iam.put_user_permissions_boundary(UserName=broad.name, PermissionsBoundary=boundary["Policy"]["Arn"])
     old.roll()
 
     def named(user):
@@ -175,6 +182,7 @@ def test_the_check_names_who_will_be_stopped(old):
         return " ".join(str(one) for one in breaks if user.name in one.values())
 
     assert "boundary" in named(bounded) and "iam:PassRole" in named(bounded) and not named(free) and not named(producer)
+    assert all(action in named(broad) for action in ("weir:UseTarget", "kms:GenerateDataKey", "lambda:ListTags"))
     key = admin.kms.create_key(Policy=document([{"Effect": "Allow", "Principal": {"AWS": admin.arn}, "Action": "kms:*", "Resource": "*"}]))["KeyMetadata"]
     sealed = create_firehose(admin, DeliveryStreamEncryptionConfigurationInput={"KeyType": "CUSTOMER_MANAGED_CMK", "KeyARN": key["Arn"]})
     assert f"kms:GenerateDataKey on key {key['KeyId']}" in named(producer)

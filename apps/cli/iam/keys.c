@@ -22,17 +22,31 @@ static void key_fields(struct json *json, const struct weir_key *key)
     json_string(json, "created", created);
 }
 
-static void tell_how_to_grant(const struct program *program, const char *user)
+/* NULL: there is no such user, or the caller may not see it. */
+static const struct node *policies_of_user(const struct program *program, const char *user,
+                                           struct arena *arena)
+{
+    return iam_policies_of(program, &(struct who){"User", "UserName", user}, arena);
+}
+
+/* `is_implicit`: the controllers have created the user along with its key. */
+static void tell_how_to_grant(const struct program *program, const char *user, bool is_implicit)
 {
     AUTO(arena_release) struct arena arena = {0};
-    const struct node *policies =
-        iam_policies_of(program, &(struct who){"User", "UserName", user}, &arena);
+    const struct node *policies = policies_of_user(program, user, &arena);
     if (policies != NULL && policies->first == NULL) {
         (void)fprintf(stderr,
                       "The user %s may do nothing yet. Grant what it needs, for example:\n"
                       "  weirctl iam allow %s put STREAM\n"
                       "  weirctl iam allow %s read STREAM --app APP\n",
                       user, user, user);
+    } else if (policies != NULL && is_implicit) {
+        (void)fprintf(
+            stderr,
+            "%s: warning: until the upgrade to 2.0 is finished, a new user without --allow "
+            "or --policy may read, write and delete all data. To undo that:\n"
+            "  weirctl iam detach user/%s WeirFullAccess\n",
+            program->name, user);
     }
 }
 
@@ -44,6 +58,8 @@ int run_key_create(struct program *program, const char *const *words)
     if (made != EXIT_CODE_OK) {
         return made;
     }
+    AUTO(arena_release) struct arena arena = {0};
+    const bool is_implicit = policies_of_user(program, words[0], &arena) == NULL;
     enum weir_status status =
         weir_key_create(program->client, words[0], program->timeout_ms, &key, &error);
     /* The controllers create the user only for an administrator's certificate. */
@@ -69,7 +85,7 @@ int run_key_create(struct program *program, const char *const *words)
     }
     explicit_bzero(&key, sizeof(key));
     (void)fflush(stdout); /* the secret comes first */
-    tell_how_to_grant(program, words[0]);
+    tell_how_to_grant(program, words[0], is_implicit);
     return code;
 }
 
