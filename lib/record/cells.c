@@ -530,6 +530,11 @@ static enum status reject(struct bytes text, enum status why, size_t *out_size, 
     if (is_json && is_object && why == STATUS_VALIDATION) {
         return why;
     }
+    if (text.size >= 2 && memcmp(text.data, "\x1f\x8b", 2) == 0) {
+        return error_set(
+            error, STATUS_INVALID,
+            "The record is not a JSON object. It is compressed, which needs --unpack gzip.");
+    }
     if (!is_object) {
         return error_set(error, STATUS_INVALID, "The record is not a JSON object.");
     }

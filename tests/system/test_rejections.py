@@ -2,6 +2,7 @@
 
 A record is a number. Numbers from BAD on are rejected until the destination is repaired, and most destinations then quote them."""
 import base64
+import gzip
 import json
 import os
 import subprocess
@@ -342,6 +343,32 @@ def test_a_retry_and_a_redrive_deliver_a_record_once(request, first):
         to.retry()
     to.ctl("delivery", "redrive", to.name)
     assert (sorted(to.arrived()), to.kept()) == ([1, 2, BAD, BAD + 1], [])
+
+
+@pytest.mark.parametrize("start", ["trim-horizon", "1h", "latest"])
+def test_a_retry_and_a_rewind_deliver_a_record_once(request, start):
+    to = Table(request).start()
+    to.send(1, BAD)
+    to.repair()
+    to.server.run(f"TRUNCATE {to.table}")
+    to.ctl("delivery", "pause", to.name)
+    to.ctl("delivery", "rewind", to.name, "--from", start)
+    outcome = to.retry(check=False)
+    assert ("it was rewound" in outcome.stderr) == (outcome.returncode == 1) == (start != "latest"), outcome
+    to.ctl("delivery", "resume", to.name)
+    numbers = [BAD] if start == "latest" else [1, BAD]
+    wait_for("each row once", 30, lambda: (sorted(to.arrived()), to.kept()) == (numbers, []))
+
+
+def test_the_reason_of_a_compressed_record_names_the_option(request, admin):
+    """The list shows the record unpacked, as good JSON."""
+    to = Table(request).start()
+    admin.kinesis.put_record(StreamName=to.name, PartitionKey="k", Data=gzip.compress(to.record(1).encode(), mtime=0))
+    (record,) = wait_for("it is kept", 30, to.kept)
+    assert "--unpack gzip" in record["reason"]
+    to.update("--unpack", "gzip")
+    to.retry()
+    assert to.arrived() == [1]
 
 
 def test_a_worker_is_killed_in_a_retry(request):

@@ -7,10 +7,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include <weir/app.h>
+
 #include "apps/delivery/function/function.h"
 #include "apps/delivery/record/reason.h"
 #include "apps/delivery/redrive/overlap.h"
 #include "apps/delivery/redrive/retries.h"
+#include "base/array.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/date.h"
@@ -47,7 +50,9 @@ struct batch {
     const char *documents[BATCH_IDS];
     struct bytes partition_keys[BATCH_IDS];
     struct record_place places[BATCH_IDS];
-    struct arena arena; /* of the documents */
+    struct arena arena;            /* of the documents */
+    struct weir_app_lease *leases; /* of the source, if the delivery still reads it */
+    size_t lease_count, lease_capacity;
 };
 
 struct work {
@@ -107,6 +112,7 @@ static void batch_free(struct batch **batch)
             (*batch)->records[(*batch)->ids[i] - (*batch)->note.first], NULL);
     }
     arena_release(&(*batch)->arena);
+    free((*batch)->leases);
     free(*batch);
 }
 
@@ -433,6 +439,63 @@ static enum ending check_plan(struct work *w, const struct batch *b)
     return ENDING_REFUSED;
 }
 
+/* Before the records are read: a lane closes those that it has delivered before it moves its checkpoint. */
+static enum status fetch_leases(const struct work *w, struct batch *b, struct weir_error *error)
+{
+    const Weir__RejectedStore *store = w->retrying->store;
+    char application[sizeof(SPEC_APPLICATION) + SPEC_NAME_BYTES];
+    (void)snprintf(application, sizeof(application), SPEC_APPLICATION "%s", store->flow);
+    struct weir_app_request request = {.action = WEIR_APP_DESCRIBE, .application = application};
+    bool is_due = !b->plan->spec.from_queue && strcmp(b->plan->spec.source, store->source) == 0;
+    while (is_due) {
+        struct weir_apps *page = NULL;
+        enum weir_status status = weir_app(w->client, &request, KEEP_CALL_MS, &page, error);
+        if (status != WEIR_OK) {
+            return (enum status)status;
+        }
+        for (size_t i = 0; i < page->lease_count && !b->has_failed; i++) {
+            const struct weir_app_lease *lease = &page->leases[i];
+            b->has_failed = !ARRAY_ROOM(b->leases, b->lease_count, b->lease_capacity);
+            if (!b->has_failed && lease->stream_id == store->source_stream) {
+                b->leases[b->lease_count++] = *lease;
+            }
+            request.after_stream_id = lease->stream_id;
+            request.after_shard = lease->shard;
+        }
+        is_due = request.has_after = page->more && !b->has_failed;
+        weir_apps_free(page);
+    }
+    return STATUS_OK;
+}
+
+static bool is_still_to_read(const Weir__RejectedRecord *record, struct weir_app_position from)
+{
+    if (from.type == WEIR_APP_AT_OFFSET) {
+        return record->offset != from.offset ? record->offset > from.offset
+                                             : record->sub_sequence >= from.sub_sequence;
+    }
+    return from.type == WEIR_APP_TRIM_HORIZON ||
+           (from.type == WEIR_APP_AT_TIMESTAMP && record->arrival_ms >= from.timestamp_ms);
+}
+
+/* A rewind delivers the records of earlier runs that are ahead of it, so a retry would double them. */
+static enum ending check_rewind(struct work *w, const struct batch *b, uint32_t run)
+{
+    for (size_t i = 0; i < b->count && !b->is_noted; i++) {
+        const Weir__RejectedRecord *record = b->records[b->ids[i] - b->note.first];
+        for (size_t k = 0; k < b->lease_count && record->run < run; k++) {
+            if (b->leases[k].shard == record->shard &&
+                is_still_to_read(record, b->leases[k].checkpoint)) {
+                return refuse(w,
+                              "it was rewound, and will read these records again. Once it has "
+                              "caught up, retry those that are left",
+                              "");
+            }
+        }
+    }
+    return ENDING_DONE;
+}
+
 /* `begun` is the note of a batch that an earlier worker has left, or NULL. */
 static enum ending retry_batch(struct work *w, const struct batch_note *begun, bool *out_is_last)
 {
@@ -456,11 +519,15 @@ static enum ending retry_batch(struct work *w, const struct batch_note *begun, b
                                              .only_ordered = true,
                                              .visit = add_to_batch,
                                              .context = b};
-    enum status status = (enum status)rejected_read(w->client, &reading, KEEP_CALL_MS, &why);
+    enum status status = fetch_leases(w, b, &why);
+    if (status == STATUS_OK && !b->has_failed) {
+        status = (enum status)rejected_read(w->client, &reading, KEEP_CALL_MS, &why);
+    }
     enum ending ending = b->has_failed ? ENDING_INTERRUPTED : end_call(w, status, why.text);
     *out_is_last = b->count == 0 && begun == NULL;
     if (ending == ENDING_DONE && b->count > 0) {
         ending = check_plan(w, b);
+        ending = ending == ENDING_DONE ? check_rewind(w, b, run) : ending;
         ending = ending != ENDING_DONE   ? ending
                  : plan->spec.from_queue ? deliver_message(w, b)
                                          : deliver_records(w, b, plan, run);
