@@ -15,7 +15,7 @@ from harness import Administrator, Cluster, wait_for
 from harness.base import FAKETIME, Failed, wait_until
 from harness.clients import unique
 from harness.feeder import Feeder
-from harness.flows import counts_of, crash, expect_counts
+from harness.flows import counts_of, crash, expect_counts, finding
 from harness.kafka_clients import Kafka
 from harness.kafka_partition import Partition
 from harness.network import HUB
@@ -305,6 +305,37 @@ def test_a_restored_centre_gets_again_what_it_has_lost(bin_dir, edge, is_idle):
         link.expect_all()
         expect_counts(edge, f"delivery/{link.name}", delivered=link.count)
         assert "was recovered" in edge.log("delivery-1") + edge.log("delivery-2")
+
+
+def test_a_loss_from_before_a_merge_is_reported(bin_dir, edge):
+    with archived(bin_dir, keep="24h") as archive:
+        centre = archive.cluster
+        link = Link(edge, centre)
+        centre.run("weirctl", "stream", "archive", link.into, "--allow-clear")
+        wait_safe(archive)
+        for name in centre.workers("archivist"):
+            centre.local("kill", name)
+        for step in lambda: edge.run("weirctl", "stream", "reshard", link.name, "1"), lambda: None:
+            link.put(100)
+            link.expect_all()
+            step()
+        expect_counts(edge, f"delivery/{link.name}", delivered=link.count)
+        lose(centre)()
+        fetch_state(archive)
+        restore(archive)
+        wait_until(lambda: finding(edge, "flow_dropping", link.name), 90, link.problem, every=1)
+
+
+def test_only_a_record_that_is_too_large_is_rejected(edge, centre):
+    """The largest record has no room for a topic's details."""
+    link = Link(edge, centre, shards=1, starts=False)
+    edge.run("weirctl", "stream", "kafka", link.name, "on")
+    link.put(KEYS)
+    edge.run("weir", "put", link.name, "--key", "k", stdin="x" * (10 * 1024 * 1024 - 1) + "\n")
+    link.put(KEYS)
+    link.create("--size", "64MiB")
+    expect_counts(edge, f"delivery/{link.name}", delivered=link.count, rejected=1)
+    link.expect_all()
 
 
 def test_records_keep_their_bytes_and_keys(edge, centre):

@@ -30,6 +30,7 @@ struct flight {
     size_t waiting;            /* records that were put, and have no acknowledgement */
     uint64_t answers;          /* acknowledgements so far */
     bool is_in_doubt;          /* a record has failed, and may be stored */
+    bool has_too_large;        /* such a record was left out, and is still pending */
     struct weir_error failure; /* the first one */
 
     /* The owner's: records that are not put yet. */
@@ -128,6 +129,9 @@ static void put_all(struct flight *flight, struct weir_producer *producer,
         flight->waiting -= offered - taken;
         if (status == WEIR_EXISTS) {
             settle(records[taken++].context);
+        } else if (status == WEIR_TOO_LARGE) {
+            flight->has_too_large = true;
+            taken++;
         } else if (status == WEIR_BUSY && flight->waiting == 0) {
             sched_yield(); /* libweir frees the room just after the last acknowledgement */
         } else if (status == WEIR_BUSY && flight->answers == answers) {
@@ -204,6 +208,10 @@ bool flight_wait(struct flight *flight, struct weir_error *why)
     (void)pthread_mutex_lock(&flight->lock);
     while (flight->waiting > 0 && flight->failure.status == WEIR_OK) {
         await_answer(flight, flight->options.producer, flight->options.stop);
+    }
+    /* Only now, when the first pending record is such a one, may it be rejected. */
+    if (flight->has_too_large && flight->options.receipt != NULL) {
+        note_put_failure(flight, WEIR_TOO_LARGE, "a record is too large with its details");
     }
     *why = flight->failure;
     (void)pthread_mutex_unlock(&flight->lock);

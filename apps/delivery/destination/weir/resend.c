@@ -24,6 +24,7 @@ struct resending {
     struct lane *lane;
     const struct sent_span *span;
     uint64_t shard_created_s;
+    bool is_before_merge;        /* the history has only one of that merge's two parents */
     struct weir_mark first_read; /* zero: no record of the span was read */
 };
 
@@ -165,6 +166,17 @@ NODISCARD static enum status put_from(struct resending *r, uint64_t offset, stru
     return landed != STATUS_OK ? landed : status;
 }
 
+/* Children have higher numbers than their parents. */
+static bool has_merge_between(const struct weir_stream *source, uint32_t ancestor, uint32_t shard)
+{
+    while (shard > ancestor && shard < source->shard_count &&
+           source->shards[shard].parent_count == 1) {
+        shard = source->shards[shard].parents[0];
+    }
+    return shard > ancestor && shard < source->shard_count &&
+           source->shards[shard].parent_count == 2;
+}
+
 /* *out_is_kept: the source still has the span's shard. */
 NODISCARD static enum status find_shard(struct resending *r, bool *out_is_kept, struct error *error)
 {
@@ -180,8 +192,17 @@ NODISCARD static enum status find_shard(struct resending *r, bool *out_is_kept, 
     *out_is_kept = shard != NULL && strcmp(shard->state, "DELETED") != 0 &&
                    weir_sequence_number_parse(shard->first_sequence_number, &first) == WEIR_OK;
     r->shard_created_s = first.shard_created_s;
+    r->is_before_merge = *out_is_kept && has_merge_between(source, r->span->shard,
+                                                           weir_lease_shard_number(r->lane->lease));
     weir_stream_free(source);
     return STATUS_OK;
+}
+
+static void report_gap(const struct resending *r, const char *which)
+{
+    delivery_count_gap(r->lane->delivery);
+    trace(TRACE_ERROR, "delivery", "%s: the cluster of target %s has lost records of shard %u %s",
+          r->lane->delivery->name, r->with->place->name, r->span->shard, which);
 }
 
 /* `follows_unknown`: the spans before it are forgotten. */
@@ -204,18 +225,20 @@ NODISCARD static enum status resend_span(struct resending *r, bool follows_unkno
         return status;
     }
     const struct weir_mark highest = marks_highest(forwarder->producer);
+    bool has_lost = sent_mark_compare(highest, span->last) < 0;
+    if (has_lost && r->is_before_merge) { /* at once: a later attempt may find the span whole */
+        report_gap(r, "from before a merge, and so probably those of the other parent; weirctl "
+                      "delivery rewind delivers them again");
+    }
     uint64_t start = 0;
     status = find_start(r, &start, error);
     status = status == STATUS_OK ? put_from(r, start, error) : status;
     const struct weir_mark needed = highest.low != 0 ? highest : span->first;
-    bool has_expired = sent_mark_compare(highest, span->last) < 0 &&
-                       (r->first_read.low == 0 || sent_mark_compare(r->first_read, needed) > 0);
+    bool has_expired =
+        has_lost && (r->first_read.low == 0 || sent_mark_compare(r->first_read, needed) > 0);
     if (status == STATUS_OK && (has_expired || (follows_unknown && highest.low == 0))) {
-        delivery_count_gap(r->lane->delivery);
-        trace(TRACE_ERROR, "delivery",
-              "%s: the cluster of target %s has lost records of shard %u %s",
-              r->lane->delivery->name, r->with->place->name, span->shard,
-              has_expired ? "that have expired here"
+        report_gap(r, has_expired
+                          ? "that have expired here"
                           : "from many restarts ago; weirctl delivery rewind delivers them again");
     }
     return status;
@@ -251,7 +274,7 @@ enum status forwarder_resend(struct forwarder *forwarder, const struct destinati
     if (status == STATUS_OK) {
         history->recoveries = recoveries;
         trace(TRACE_INFO, "delivery",
-              "%s, %s: the stream %s was recovered, and has all records again",
+              "%s, %s: the stream %s was recovered, and records were sent again",
               lane->delivery->name, weir_lease_shard(lane->lease), into);
     }
     return status;
