@@ -45,6 +45,9 @@ static enum weir_status visit_id(struct cursor *cursor, const struct rejected_re
     const struct weir_read_record *stored = NULL;
     enum weir_status status = cursor_find(cursor, id, 0, &stored, error);
     if (stored == NULL) {
+        if (status == WEIR_OK && reading->missing != NULL) {
+            ++*reading->missing;
+        }
         return status;
     }
     Weir__RejectedRecord *record =

@@ -111,6 +111,8 @@ struct rejected_reading {
     /* The record is borrowed for the call. False ends the reading, which then returns OK. */
     bool (*visit)(void *context, uint64_t id, const Weir__RejectedRecord *record);
     void *context;
+    /* Unless NULL, counts the open records that the store's stream lacks, as after a restore. */
+    uint64_t *missing;
 };
 
 /* Visits the records that are open when it begins, by rising id. `timeout_ms` is for each step. */

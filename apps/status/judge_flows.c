@@ -361,13 +361,15 @@ static void add_lost_rejected(struct judge *judge, const struct phrases *p)
 static void add_open_rejected(struct judge *judge, struct phrases *p)
 {
     const Weir__Flow *flow = p->flow;
-    const char *kind = flow_kind_name(flow->kind), *reason = flow->counts->reason;
+    const Weir__FlowCounts *counts = flow->counts; /* a deleted flow has none */
+    const char *kind = flow_kind_name(flow->kind), *reason = counts != NULL ? counts->reason : "";
     char todo[JUDGE_TEXT_BYTES];
-    bool has_keys = flow->counts->flaws != NULL && flow->counts->flaws->has_keys;
+    bool has_keys = counts != NULL && counts->flaws != NULL && counts->flaws->has_keys;
+    const char *way = has_keys ? "weirctl delivery rewind, or " : "weirctl rejected retry, or ";
     (void)snprintf(todo, sizeof(todo),
-                   "see them with weirctl rejected list --%s %s; then weirctl %s, or "
-                   "weirctl rejected dismiss",
-                   kind, flow->name, has_keys ? "delivery rewind" : "rejected retry");
+                   "see them with weirctl rejected list --%s %s; then %sweirctl rejected dismiss",
+                   kind, flow->name, counts != NULL ? way : "");
+    p->about.command = counts == NULL ? NULL : p->about.command;
     judge_add(judge, &p->about, WARNING, todo,
               "%s has rejected %" PRIu64 " record%s that nobody has retried or dismissed%s%s",
               p->who, flow->open_rejected, flow->open_rejected == 1 ? "" : "s",
@@ -564,7 +566,7 @@ void judge_flow(struct judge *judge, const Weir__Flow *flow, const struct weir_a
             add_loss(judge, &p);
         }
     }
-    if (flow->is_rejecting && flow->counts != NULL) {
+    if (flow->is_rejecting && (flow->counts != NULL || flow->open_rejected > 0)) {
         p.about.code = CODE(flow_rejecting);
         if (flow->open_rejected > 0) {
             add_open_rejected(judge, &p);

@@ -353,5 +353,6 @@ void flows_sample_definitions(struct flows *all)
 {
     add_kind(all, SPEC_KIND, FLOW_KIND(DELIVERY), add_delivery);
     add_kind(all, "sql", FLOW_KIND(SQL), add_sql);
+    rejected_add_deleted_flows(all);
     add_workers(all);
 }

@@ -6,7 +6,6 @@
 #include "base/minmax.h"
 #include "controller/context/rights.h"
 #include "controller/state/command/rejected.h"
-#include "controller/state/db/flows.h"
 #include "controller/state/db/rejected.h"
 #include "lib/flow/extents.h"
 #include "lib/flow/totals.h"
@@ -90,12 +89,11 @@ static bool find_source(struct controller *c, struct session_call *call, const c
 static bool describe_store(struct controller *c, const struct session_call *call,
                            Weir__RejectedStore *store, struct arena *arena)
 {
-    char kind[DB_FLOW_KIND_BYTES];
     Weir__Flow flow = WEIR__FLOW__INIT;
     flow.kind = store->kind;
     flow.name = store->flow;
     store->is_full = is_store_full(c, store);
-    store->is_orphaned = !db_flow_owner_kind(c->db, store->owner, kind);
+    store->is_orphaned = rejected_is_orphaned(c->db, store);
     store->may_read = rights_read_rejected(c, call, store->source_stream, store->source_queue);
     if (store->retry != NULL && call->caller.role != RPC_ROLE_WORKER) {
         store->retry->note.len = 0;
@@ -110,8 +108,7 @@ static bool store_matches(const Weir__RejectedStore *store, const Weir__Rejected
            (in->flow[0] == '\0' || strcmp(in->flow, store->flow) == 0) &&
            (in->source[0] == '\0' || (strcmp(in->source, store->source) == 0 &&
                                       in->is_queue == (store->source_queue != 0))) &&
-           (!in->only_retries ||
-            (store->retry != NULL && store->retry->state != WEIR__REJECTED_RETRY__STATE__ENDED));
+           (!in->only_retries || rejected_has_retry(store));
 }
 
 static void list_stores(struct controller *c, struct session_call *call,
@@ -350,6 +347,21 @@ void rejected_add_to_flow(struct flows *all, struct flow *flow, uint64_t definit
     }
 }
 
+void rejected_add_deleted_flows(struct flows *all)
+{
+    const Weir__RejectedStore *store;
+    for (uint32_t at = 0; (store = db_rejected_next(all->c->db, at, &all->arena)) != NULL;
+         at = store->id) {
+        struct flow *flow = store->open > 0 && rejected_is_orphaned(all->c->db, store)
+                                ? flow_track(&all->tracker, store->kind, store->flow, FLOW_DELETED)
+                                : NULL;
+        if (flow != NULL) {
+            flow->facts.open_rejected += store->open;
+            flow->facts.is_rejecting = true;
+        }
+    }
+}
+
 /* ---- the duty ---- */
 
 static uint64_t keep_stores_up(struct controller *c)
@@ -366,6 +378,7 @@ static uint64_t keep_stores_up(struct controller *c)
         at = store->id;
         if (watch_stream(c->watch, at) == NULL ||
             db_rejected_source(c->db, store->source_stream, store->source_queue, &arena) == NULL ||
+            (rejected_has_retry(store) && rejected_is_orphaned(c->db, store)) ||
             (rejected_is_due(store, now_ms) && expiry_clock_is_confirmed(c, now_ms))) {
             due[change.n_upkeep++] = at;
         }

@@ -12,6 +12,8 @@
 #define FLOW_UNCERTAIN "uncertain"
 /* The `detail` of a QUEUE flow that fails while the sources of its dead letters are not known. */
 #define FLOW_UNREAD "not searched"
+/* The `detail` of a DELIVERY or SQL flow of which only open rejected records are left. */
+#define FLOW_DELETED "deleted"
 
 /* The start of the only error that counts for a stopped SQL application. */
 #define FLOW_SQL_UNSAVED "its latest state is not saved"

@@ -3,6 +3,8 @@ import base64
 import json
 
 import pytest
+from archive_restore import fetch_state, lose, restore, wait_safe
+from archived import archived
 from harness import Cluster, policy, unique
 from harness.base import FAKETIME
 from harness.flows import counts_of, finding, poll, put
@@ -93,10 +95,51 @@ def test_a_store_outlives_its_flow_and_goes_with_its_source(cluster):
     cluster.run("weirctl", "sql", "delete", name)
     assert len(listed(cluster, name)) == 1
     assert "deleted" in cluster.run("weirctl", "rejected", "retry", "--stream", name, check=False).stderr
+    poll("health still reports it", 60, lambda: "(deleted) has rejected 1 " in (finding(cluster, "flow_rejecting", name) or {}).get("what", ""))
     cluster.run("weirctl", "stream", "delete", name, "--yes")
     cluster.create(name, 1)
     assert not listed(cluster, name)
     poll("the store is gone", 60, lambda: store not in stores(cluster))
+
+
+@pytest.mark.cluster(controllers=1, deliveries=1, analysts=0)
+def test_a_retry_does_not_pass_to_a_new_delivery_of_the_same_name(own_cluster, tmp_path):
+    cluster = own_cluster
+    cluster.run("weirctl", "delivery", "target", "create", "lake", "--folder", str(tmp_path))
+    for stream in "cards", "other":
+        cluster.create(stream, 1)
+    options = "sales", "--target", "lake", "--interval", "1s", "--from", "trim-horizon"
+    cluster.run("weirctl", "delivery", "create", *options, "--stream", "cards", "--columns", "n int")
+    reject(cluster, "cards", "private")
+    cluster.local("kill", "delivery-1")
+    cluster.run("weirctl", "rejected", "retry", "--delivery", "sales", "--no-wait")
+    cluster.run("weirctl", "delivery", "delete", "sales", "--yes")
+    cluster.run("weirctl", "delivery", "create", *options, "--stream", "other", "--prefix", "new/", "--error-prefix", "new-errors/")
+    cluster.local("start", "delivery-1")
+    put(cluster, "other", [{"n": "public"}])
+    poll("the new one delivers", 60, lambda: counts_of(cluster, "delivery/sales")["delivered"] == 1)
+    poll("the old retry holds up no redrive", 60, lambda: cluster.run("weirctl", "delivery", "redrive", "sales", check=False).returncode == 0)
+    assert cluster.run("grep", "-rq", "private", str(tmp_path / "new"), check=False).returncode == 1 and len(listed(cluster, "cards")) == 1
+    cluster.run("weirctl", "rejected", "dismiss", "--stream", "cards")
+    assert not finding(cluster, "flow_rejecting", "sales")
+
+
+@pytest.mark.parametrize("covers_all", [True, False])
+def test_a_restored_store_has_its_records_or_says_that_they_are_lost(bin_dir, covers_all):
+    with archived(bin_dir, keep="24h", analysts=1) as archive:
+        cluster, name = archive.cluster, start(archive.cluster, "orders")
+        cluster.run("weirctl", *(("archive", "set", "--all") if covers_all else ("stream", "archive", name)), "--allow-clear")
+        reject(cluster, name, "early", "before")
+        poll("they are counted", 60, lambda: counts_of(cluster, f"sql/{name}")["rejected"] == 2)
+        wait_safe(archive)
+        lose(cluster)()
+        fetch_state(archive)
+        restore(archive)
+        said = cluster.run("weirctl", "rejected", "list", "--stream", name, "--timeout", "60s")
+        assert ("early" in said.stdout, "2 that were lost" in said.stderr) == (covers_all, not covers_all), said
+        cluster.run("weirctl", "sql", "start", name)
+        reject(cluster, name, "after")
+        assert len(listed(cluster, name)) == (3 if covers_all else 1)
 
 
 def test_a_store_is_in_its_teams_usage_and_not_in_its_quotas(cluster):

@@ -121,8 +121,11 @@ static enum weir_status run_step(struct retry_step *step)
 {
     struct sql_retry *retry = step->retry;
     struct weir_client *client = retry->server->client;
-    const struct rejected_reading reading = {retry->store->id, retry->next_id, true, take_record,
-                                             step};
+    const struct rejected_reading reading = {.store = retry->store->id,
+                                             .from_id = retry->next_id,
+                                             .only_ordered = true,
+                                             .visit = take_record,
+                                             .context = step};
     enum weir_status status = rejected_read(client, &reading, RUN_CALL_MS, &retry->error);
     if (status != WEIR_OK || step->count == 0) {
         return status;

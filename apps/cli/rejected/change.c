@@ -159,7 +159,8 @@ static int take_outcome(const struct program *program, const Weir__RejectedStore
     }
     if (retry->left > 0) {
         (void)program_fail(program, WEIR_INVALID, "%s %s has not tried %" PRIu64 ": %s", kind,
-                           store->flow, retry->left, retry->refusal);
+                           store->flow, retry->left,
+                           retry->refusal[0] != '\0' ? retry->refusal : "they " REJECTED_ARE_GONE);
     }
     return retry->rejected_again + retry->left > 0 ? EXIT_CODE_FAILED : EXIT_CODE_OK;
 }

@@ -260,8 +260,9 @@ int rejected_search_store(struct rejected_search *search, const Weir__RejectedSt
 {
     struct program *program = search->program;
     struct store_walk walk = {search, store, visit, context, EXIT_CODE_OK};
+    uint64_t missing = 0;
     const struct rejected_reading reading = {
-        .store = store->id, .visit = see_record, .context = &walk};
+        .store = store->id, .visit = see_record, .context = &walk, .missing = &missing};
     struct weir_error error;
     if (store->open == 0) {
         return EXIT_CODE_OK;
@@ -270,6 +271,11 @@ int rejected_search_store(struct rejected_search *search, const Weir__RejectedSt
     if (rejected_read(program->client, &reading, program->timeout_ms, &error) != WEIR_OK) {
         return program_fail(program, error.status, "the rejected records of %s %s: %s",
                             flow_kind_name(store->kind), store->flow, error.text);
+    }
+    if (missing > 0) {
+        (void)program_fail(program, WEIR_EXPIRED,
+                           "%s %s has rejected %" PRIu64 " that " REJECTED_ARE_GONE,
+                           flow_kind_name(store->kind), store->flow, missing);
     }
     return walk.code;
 }

@@ -6,6 +6,8 @@
 
 enum { REJECTED_ID_BYTES = 32 };
 
+#define REJECTED_ARE_GONE "were lost in a restore or recovery: rewind it, and dismiss them"
+
 /* A record that matches. Everything is borrowed for the call. */
 struct found_record {
     const Weir__RejectedStore *store;

@@ -55,6 +55,17 @@ bool rejected_is_due(const Weir__RejectedStore *store, uint64_t now_ms)
     return is_unused(store, now_ms) || (store->extents > 0 && now_ms > store->oldest_ms + kept_ms);
 }
 
+bool rejected_is_orphaned(struct db *db, const Weir__RejectedStore *store)
+{
+    char kind[DB_FLOW_KIND_BYTES];
+    return !db_flow_owner_kind(db, store->owner, kind);
+}
+
+bool rejected_has_retry(const Weir__RejectedStore *store)
+{
+    return store->retry != NULL && store->retry->state != RETRY(ENDED);
+}
+
 /* ---- extents ---- */
 
 static bool load_store(struct store_change *c, uint32_t id, size_t spare)
@@ -167,11 +178,6 @@ static void trim_store(struct store_change *c, uint64_t floor)
     }
 }
 
-static bool has_retry(const Weir__RejectedStore *store)
-{
-    return store->retry != NULL && store->retry->state != RETRY(ENDED);
-}
-
 /* Frees the space before the oldest open record, and stores the totals. */
 static void settle(struct store_change *c)
 {
@@ -198,7 +204,7 @@ static void settle(struct store_change *c)
     if (min_u64(freed_end, needed) > store->floor) {
         trim_store(c, min_u64(freed_end, needed));
     }
-    if (has_retry(store)) {
+    if (rejected_has_retry(store)) {
         store->retry->left = ordered;
     }
     db_rejected_put(c->db, store);
@@ -208,10 +214,19 @@ static void settle(struct store_change *c)
 static void settle_and_end_empty_retry(struct store_change *c)
 {
     settle(c);
-    if (has_retry(c->store) && c->store->retry->left == 0) {
+    if (rejected_has_retry(c->store) && c->store->retry->left == 0) {
         c->store->retry->state = RETRY(ENDED);
         db_rejected_put(c->db, c->store);
     }
+}
+
+static void end_retry(struct store_change *c, char *refusal)
+{
+    Weir__RejectedRetry *retry = c->store->retry;
+    retry->state = RETRY(ENDED);
+    retry->refusal = refusal;
+    retry->note.len = 0;
+    (void)order_chosen(c, (struct id_choice){0});
 }
 
 /* ---- the store and its stream ---- */
@@ -337,6 +352,10 @@ static void keep_up(struct store_change *c, uint32_t id)
                 lose_extent(c, c->extents[i]);
             }
         }
+        if (rejected_has_retry(c->store) && rejected_is_orphaned(c->db, c->store)) {
+            static char deleted[] = "it was deleted";
+            end_retry(c, deleted);
+        }
         settle_and_end_empty_retry(c);
     }
 }
@@ -417,9 +436,8 @@ static void keep_records(struct store_change *c, const Weir__RejectedWork *in)
 
 static void order_retry(struct store_change *c, struct id_choice choice)
 {
-    char kind[DB_FLOW_KIND_BYTES];
     Weir__RejectedStore *store = c->store;
-    if (!db_flow_owner_kind(c->db, store->owner, kind)) {
+    if (rejected_is_orphaned(c->db, store)) {
         command_refuse(c->result, STATUS_INVALID,
                        "%s was deleted, so its rejected records can only be read or dismissed",
                        store->flow);
@@ -442,10 +460,12 @@ static void order_retry(struct store_change *c, struct id_choice choice)
     }
 }
 
+/* Workers find a flow by its name, which somebody else's may have after a deletion. */
 static bool take_claim(struct store_change *c, const Weir__RejectedWork *in)
 {
     Weir__RejectedRetry *retry = c->store->retry;
-    if (!has_retry(c->store) || retry->id != in->retry) {
+    if (!rejected_has_retry(c->store) || retry->id != in->retry ||
+        rejected_is_orphaned(c->db, c->store)) {
         command_refuse(c->result, STATUS_STALE, "the retry has ended, or another one was ordered");
         return false;
     }
@@ -461,15 +481,6 @@ static bool take_claim(struct store_change *c, const Weir__RejectedWork *in)
     return true;
 }
 
-static void end_retry(struct store_change *c, char *refusal)
-{
-    Weir__RejectedRetry *retry = c->store->retry;
-    retry->state = RETRY(ENDED);
-    retry->refusal = refusal;
-    retry->note.len = 0;
-    (void)order_chosen(c, (struct id_choice){0});
-}
-
 /* ---- all ---- */
 
 static void apply_work(struct store_change *c, const Weir__RejectedWork *in)
@@ -479,7 +490,7 @@ static void apply_work(struct store_change *c, const Weir__RejectedWork *in)
         keep_records(c, in);
     } else if (in->action == ACTION(REPLACE)) {
         const struct closed closed = close_chosen(c, ids);
-        if (has_retry(c->store)) {
+        if (rejected_has_retry(c->store)) {
             c->store->retry->rejected_again += closed.ordered;
         }
         settle(c);
