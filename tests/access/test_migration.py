@@ -20,6 +20,7 @@ from .resources import arn
 from .site import document
 
 IMPLIED, EARLIER = "implied-before-2.0", "certificates-before-2.0"
+RELEASE = "38eb943d6"
 
 
 class Old:
@@ -34,8 +35,9 @@ class Old:
     def ctl(self, line, **options):
         return self.cluster.run(f"{self.new}/weirctl", *line.split(), **options)
 
-    def key(self, name):
-        key = json.loads(self.ctl(f"key create {name} --json").stdout)
+    def key(self, name, programs=None):
+        """By the weirctl of 1.3, unless other programs are given."""
+        key = json.loads(self.cluster.run(f"{programs or programs_of(RELEASE)}/weirctl", "key", "create", name, "--json").stdout)
         return Caller(self.cluster, name, (key["access_key_id"], key["secret_access_key"]))
 
     def certificate(self, name):
@@ -61,7 +63,7 @@ class Old:
 
 @pytest.fixture
 def old(bin_dir, tmp_path):
-    with Cluster(programs_of("38eb943d6"), deliveries=1, analysts=0, archivists=0) as cluster:
+    with Cluster(programs_of(RELEASE), deliveries=1, analysts=0, archivists=0) as cluster:
         yield Old(cluster, bin_dir, tmp_path)
 
 
@@ -101,9 +103,8 @@ def test_what_ran_goes_on_and_nobody_gains(old):
     old.roll()
     work()
     late = old.key("late")  # the rules of 1.3 still hold
-    warned = old.ctl("key create warned").stderr
-    old.ctl(re.search("iam detach .*", warned)[0])
-    assert "may do nothing yet" in old.ctl("key create warned").stderr and "warning" not in old.ctl("key create default").stderr
+    assert "may do nothing yet" in old.ctl("key create careful").stderr
+    assert is_denied(old.key("careful", old.new).kinesis.list_streams)
     assert IMPLIED not in old.policies(web) and "least_privilege" not in old.ctl("upgrade check", check=False).stdout
     old.finish()
     work()

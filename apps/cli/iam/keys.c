@@ -6,7 +6,9 @@
 #include "apps/cli/common/program.h"
 #include "apps/cli/common/text.h"
 #include "apps/cli/iam/iam.h"
+#include "apps/status/upgrade.h"
 #include "base/cleanup.h"
+#include "proto/schema/command_version.h"
 
 static void key_fields(struct json *json, const struct weir_key *key)
 {
@@ -29,8 +31,19 @@ static const struct node *policies_of_user(const struct program *program, const 
     return iam_policies_of(program, &(struct who){"User", "UserName", user}, arena);
 }
 
-/* `is_implicit`: the controllers have created the user along with its key. */
-static void tell_how_to_grant(const struct program *program, const char *user, bool is_implicit)
+/* Until an upgrade from 1.3 is finished, the controllers give WeirFullAccess to a user that they create
+ * along with its key. */
+static bool would_get_full_access(const struct program *program, const char *user)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    Weir__UpgradeStatus *status = NULL;
+    return policies_of_user(program, user, &arena) == NULL &&
+           upgrade_status_get(program->client, program->timeout_ms, &arena, &status, NULL) ==
+               WEIR_OK &&
+           status->reached < COMMAND_VERSION_9;
+}
+
+static void tell_how_to_grant(const struct program *program, const char *user)
 {
     AUTO(arena_release) struct arena arena = {0};
     const struct node *policies = policies_of_user(program, user, &arena);
@@ -40,13 +53,6 @@ static void tell_how_to_grant(const struct program *program, const char *user, b
                       "  weirctl iam allow %s put STREAM\n"
                       "  weirctl iam allow %s read STREAM --app APP\n",
                       user, user, user);
-    } else if (policies != NULL && is_implicit) {
-        (void)fprintf(
-            stderr,
-            "%s: warning: until the upgrade to 2.0 is finished, a new user without --allow "
-            "or --policy may read, write and delete all data. To undo that:\n"
-            "  weirctl iam detach user/%s WeirFullAccess\n",
-            program->name, user);
     }
 }
 
@@ -58,8 +64,12 @@ int run_key_create(struct program *program, const char *const *words)
     if (made != EXIT_CODE_OK) {
         return made;
     }
-    AUTO(arena_release) struct arena arena = {0};
-    const bool is_implicit = policies_of_user(program, words[0], &arena) == NULL;
+    if (would_get_full_access(program, words[0]) && !iam_try_create_user(program, words[0])) {
+        return program_fail(
+            program, WEIR_UNAVAILABLE,
+            "the user %s could not be created: try again, or give --no-policy to see why",
+            words[0]);
+    }
     enum weir_status status =
         weir_key_create(program->client, words[0], program->timeout_ms, &key, &error);
     /* The controllers create the user only for an administrator's certificate. */
@@ -85,7 +95,7 @@ int run_key_create(struct program *program, const char *const *words)
     }
     explicit_bzero(&key, sizeof(key));
     (void)fflush(stdout); /* the secret comes first */
-    tell_how_to_grant(program, words[0], is_implicit);
+    tell_how_to_grant(program, words[0]);
     return code;
 }
 
