@@ -2,7 +2,7 @@
 import json
 import re
 
-from .base import wait_until
+from .base import FAKETIME, wait_until
 
 OUTCOMES = "delivered", "filtered", "rejected", "given_up"
 
@@ -43,3 +43,13 @@ def crash(cluster, *names):
     for action in "kill", "start":
         for name in names:
             cluster.local(action, name)
+
+
+def restart_later(cluster, monkeypatch, hours):
+    """Starts the cluster again with all clocks so many hours ahead."""
+    cluster.local("down")
+    for name, value in {"LD_PRELOAD": FAKETIME, "FAKETIME": f"+{hours}h", "FAKETIME_DONT_FAKE_MONOTONIC": "1", "DONT_FAKE_MONOTONIC": "1",
+                        "FAKETIME_FORCE_MONOTONIC_FIX": "0"}.items():
+        monkeypatch.setenv(name, value)
+    cluster.local("up")
+    cluster.load_env()

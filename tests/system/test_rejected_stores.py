@@ -6,8 +6,7 @@ import pytest
 from archive_restore import fetch_state, lose, restore, wait_safe
 from archived import archived
 from harness import Cluster, policy, unique
-from harness.base import FAKETIME
-from harness.flows import counts_of, finding, poll, put
+from harness.flows import counts_of, finding, poll, put, restart_later
 from old_programs import programs_of, releases
 
 pytestmark = pytest.mark.cluster(analysts=1, controllers=1)
@@ -37,15 +36,6 @@ def stores(cluster):
 
 def is_on_disk(cluster, text):
     return cluster.run("grep", "-rqaF", text, *(f"{cluster.dir}/broker-{n}" for n in (1, 2, 3)), check=False).returncode == 0
-
-
-def restart_later(cluster, monkeypatch, hours):
-    cluster.local("down")
-    for name, value in {"LD_PRELOAD": FAKETIME, "FAKETIME": f"+{hours}h", "FAKETIME_DONT_FAKE_MONOTONIC": "1", "DONT_FAKE_MONOTONIC": "1",
-                        "FAKETIME_FORCE_MONOTONIC_FIX": "0"}.items():
-        monkeypatch.setenv(name, value)
-    cluster.local("up")
-    cluster.load_env()
 
 
 def test_a_store_follows_the_key_of_its_source(cluster, admin):

@@ -12,7 +12,7 @@ from unittest import mock
 
 import pytest
 from harness import ACCOUNT, Cluster, iceberg, unique, wait_for, wait_until
-from harness.flows import counts_of, crash, finding
+from harness.flows import counts_of, crash, finding, restart_later
 from harness.postgres import Postgres
 from harness.redshift import Redshift
 from harness.splunk import Indexer
@@ -419,6 +419,27 @@ def test_a_keyed_table_refuses_a_retry(request):
     assert (to.arrived(), len(to.kept())) == ([1], 1)
     to.ctl("delivery", "rewind", to.name, "--from", refusal.stderr.split("--from ")[1].split(",")[0])
     wait_for("the row", 30, lambda: (sorted(to.arrived()), to.kept()) == ([1, BAD], []))
+
+
+@pytest.mark.parametrize("status", [400, 422])
+def test_a_record_that_an_endpoint_calls_invalid_blocks_no_other(request, status):
+    to = Endpoint(request).start()
+    to.status = status
+    to.send(1, 2, BAD, 3)
+    assert (to.arrived(), data_of(to.kept())) == ([1, 2, 3], [to.record(BAD)])
+    assert SECRET not in to.public_texts()
+
+
+def test_a_failing_function_lets_no_later_record_expire(request, own_cluster, monkeypatch):
+    to = Function(request, own_cluster)
+    define = to.define
+    to.define = lambda: define()[:2]  # without --retry
+    to.start()
+    own_cluster.run("weir", "put", to.name, "--key", "the-key", stdin="".join(to.record(number) + "\n" for number in (BAD, 1)))
+    wait_for("it waits", 30, lambda: "sequence number" in to.ctl("delivery", "describe", to.name).stdout)
+    assert to.arrived() == []
+    restart_later(own_cluster, monkeypatch, 13)
+    wait_for("the later record", 60, lambda: to.arrived() == [1] and data_of(to.kept()) == [to.record(BAD)])
 
 
 def test_an_outage_rejects_nothing_and_shows_no_response(request):

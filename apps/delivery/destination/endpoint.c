@@ -106,7 +106,10 @@ static enum status endpoint_send(struct sink *sink, const struct target *target,
     if (status == STATUS_OK && x.code != 200) {
         status = exchange_refused(&x, target, error);
         reason_hide_after(error->text, RESPONSE_WORDS);
-        return status;
+        /* Without a limit on retries, one record that it calls invalid would block the shard. So
+         * such a batch is halved like one that is too large, down to that record. */
+        bool blames_records = (x.code == 400 || x.code == 422) && parcel->spec->retry_ms == 0;
+        return blames_records ? STATUS_TOO_LARGE : status;
     }
     if (status == STATUS_OK && !names_it(&x.answer, id)) {
         return error_set(error, STATUS_UNAVAILABLE,

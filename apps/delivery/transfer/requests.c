@@ -406,6 +406,12 @@ static bool table_may_have(const struct sending *s, const struct progress *p)
             (s->transfer->lane == NULL && !p->receipt.is_absent));
 }
 
+/* A function has failed on a batch for so long that the records behind it could expire. */
+static bool endangers_later_records(const struct sending *s, const struct progress *p)
+{
+    return p->receipt.invocation == INVOCATION_FAILED && window_may_expire(s->transfer->lane);
+}
+
 /* After a failure: fewer records at a time, or a rejection of what the target will not take. False:
  * it is to be tried again as it is. */
 static bool give_way(const struct sending *s, enum status status, const char *why,
@@ -428,8 +434,9 @@ static bool give_way(const struct sending *s, enum status status, const char *wh
     }
     if (p->destination->bisects) {
         /* A redrive does not wait, and must not stop at a record that still fails. */
-        bool is_due = is_too_large || is_too_late || p->is_bisecting ||
-                      (s->transfer->lane == NULL && p->retry.attempts > 1);
+        bool is_due =
+            is_too_large || is_too_late || p->is_bisecting ||
+            (s->transfer->lane == NULL ? p->retry.attempts > 1 : endangers_later_records(s, p));
         bool has_run = p->receipt.invocation == INVOCATION_FAILED ||
                        p->receipt.invocation == INVOCATION_SUCCEEDED;
         bool may_reject = is_too_large || has_run || has_backup(s);
