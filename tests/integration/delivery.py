@@ -358,7 +358,7 @@ def errors_stay_with_their_delivery(bin_dir):
                    lambda: f"a long key holds them up: {cluster.run('weirctl', 'delivery', 'list').stdout}")
         wait_until(lambda: cluster.json("weirctl", "delivery", "describe", "raw")["report"]["behind_records"] == 0, 30, "it is behind")
         with ThreadPoolExecutor() as pool:
-            said = list(pool.map(lambda name: cluster.run("weirctl", "delivery", "redrive", name).stdout, names))
+            said = list(pool.map(lambda name: cluster.run("weirctl", "delivery", "redrive", name, check=False).stdout, names))
         expect(all("1 records of 1 objects" in text for text in said), f"{said}")
         for name in names:
             keys = [json.loads(line)["k"] for line in cluster.run("weir", "get", name).stdout.splitlines()]

@@ -210,6 +210,7 @@ OTHERS = {
     ("docs/reference/target-permissions.md", "delivery-1:"): "is output: tests/system/test_store_policies.py",
     ("docs/using/client.md", "cc first.c"): "tests/integration/library.py, with the installed library",
     ("docs/using/client.md", "#include"): "tests/integration/library.py, with the installed library",
+    ("docs/using/delivery.md", "weirctl rejected list"): "docs/using/rejected-records.md types both commands",
     ("docs/using/delivery.md", "AWS_ACCESS_KEY_ID=…"): "needs an S3-compatible store: tests/integration/delivery.py",
     ("docs/using/delivery.md", "weirctl delivery create totals"): "needs a PostgreSQL server: tests/system/test_upserts.py",
     ("docs/using/delivery.md", "weirctl delivery target create db"): "needs a PostgreSQL server: tests/integration/delivery_targets.py",

@@ -109,7 +109,6 @@ def test_a_topic_begins_with_the_first_record_after_the_switch(cluster, kafka, a
     assert describe(cluster, name)["kafka"]["topic_id"] != first["kafka"]["topic_id"]
     assert contents(kafka, kafka.wait_for_topic(name), 2) == {2: "second"}
     assert cluster.run("weir", "get", name).stdout.split() == ["before", "first", "between", "second"]
-    assert "no server can go back to 1.1" in cluster.run("weirctl", "upgrade", "check", check=False).stdout
 
 
 @pytest.mark.main

@@ -13,7 +13,7 @@ from harness.clients import Caller
 
 pytestmark = pytest.mark.cluster(deliveries=1)
 
-SERVICES = policy(["sqs:*", "sns:*", "kinesis:*", "firehose:*", "weir:*"])
+SERVICES = policy(["sqs:*", "sns:*", "kinesis:*", "firehose:*", "weir:*", "lambda:InvokeFunction"])
 KEY_DENIED = "KMS.AccessDeniedException"
 REPLAY = json.dumps({"PointType": "Timestamp", "StartingPoint": "2020-01-01T00:00:00Z"})
 
