@@ -28,19 +28,6 @@ struct client *brokers_client(const struct controller *c, uint32_t broker)
     return known == NULL || !known->here ? NULL : known->session;
 }
 
-bool servers_have_reached(const struct controller *c, uint32_t version)
-{
-    size_t count = 0;
-    const struct db_broker *brokers = watch_brokers(c->watch, &count);
-    for (size_t i = 0; i < count; i++) {
-        const struct client *client = brokers_client(c, brokers[i].id);
-        if (client == NULL ? brokers[i].alive : session_commands(client->session) < version) {
-            return false;
-        }
-    }
-    return watch_settings(c->watch)->command_version >= version;
-}
-
 uint64_t broker_wall_ms(const struct client *client)
 {
     uint64_t wall_ms = client->beat->time_ms;

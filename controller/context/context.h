@@ -89,8 +89,6 @@ bool controller_awaits_escrow(const struct controller *c);
 
 /* The registered session of a broker; NULL. */
 struct client *brokers_client(const struct controller *c, uint32_t broker);
-/* Whether all controllers, and the brokers that are not down, know this version of the commands. */
-bool servers_have_reached(const struct controller *c, uint32_t version);
 /* What its clock shows by now; 0: it has not said. */
 uint64_t broker_wall_ms(const struct client *client);
 /* Whether a message of this client counts: we are active, and it is of a broker that is registered
