@@ -91,7 +91,7 @@ enum format_role {
     /* The blocks of rows that tasks exchange (apps/analytics/exchange). */                        \
     X(SQL_BLOCK, "sql-block", 3, 1, FORMAT_OF_WORKERS)                                             \
     /* The rules by which an application computes its results (lib/sql/value/rules.h). */          \
-    X(SQL_RULES, "sql-rules", 8, 1, FORMAT_OF_WORKERS)
+    X(SQL_RULES, "sql-rules", 9, 1, FORMAT_OF_WORKERS)
 
 enum {
 #define X(name, text, version, oldest, who) FORMAT_##name = (version), OLDEST_##name = (oldest),

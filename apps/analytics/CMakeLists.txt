@@ -24,8 +24,8 @@ weir_library(analytics_prepare SOURCES prepare/prepare.c prepare/division.c prep
 weir_library(analytics_requests SOURCES requests/compile.c requests/discover.c requests/requests.c
     LINK analytics_prepare analytics_tables aws)
 weir_library(analytics_server
-    SOURCES server/keeper.c server/log.c server/definitions.c server/slots.c server/streams.c server/metrics.c
-            server/tasks.c server/text.c server/profile.c server/snapshots.c server/renewal.c server/tenancy.c
+    SOURCES server/keeper.c server/log.c server/definitions.c server/slots_import.c server/streams.c server/metrics.c
+            server/tasks.c server/text.c server/profile.c server/corrections.c server/snapshots.c server/renewal.c server/tenancy.c
             server/migration.c server/repeats.c server/replay.c server/targets.c server/counts.c server/rerun.c
             server/transition.c server/check.c server/rewrite.c server/staggers.c server/loss.c server/retries.c
     LINK analytics_prepare analytics_schedule analytics_snapshots analytics_tables worker worker_turnstile)

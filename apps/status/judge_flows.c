@@ -460,9 +460,9 @@ static void add_old_rules(struct judge *judge, const struct phrases *p)
                    "weirctl sql upgrade %s; with --dry-run, it shows which state is kept",
                    p->flow->name);
     judge_add(
-        judge, ABOUT(CODE(sql_old_rules), p->about.kind, p->about.name, p->about.command), WARNING,
+        judge, ABOUT(CODE(sql_old_rules), p->about.kind, p->about.name, p->about.command), PROBLEM,
         todo,
-        "%s runs under the SQL rules of an earlier release, under which some results are wrong",
+        "%s keeps the SQL rules of an earlier release, under which some results may be wrong: the new ones need its owner's consent",
         p->who);
 }
 

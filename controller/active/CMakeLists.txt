@@ -4,6 +4,6 @@ weir_library(controller_active
             queue_feed.c queue_upkeep.c ledgers.c archive.c archive_cover.c archive_disks.c archive_recovery.c archive_safe.c
             archive_status.c resumes.c site.c site_claims.c site_holdings.c site_lost.c site_switch.c standby.c standby_control.c standby_reports.c own_clock.c providers.c user_info.c usage.c usage_flows.c usage_levels.c owners.c topic_archives.c usage_report.c
             copies.c damage.c surveys.c escrow_page.c escrow_feed.c escrow_return.c reseal.c
-            flows.c flows_counts.c flows_losses.c flows_definitions.c flows_keys.c flows_queues.c flows_readers.c flows_topics.c rejected.c space.c teams.c topic_space.c store_credentials.c
+            flows.c flows_counts.c flows_losses.c flows_definitions.c flows_keys.c flows_queues.c flows_readers.c flows_topics.c rejected.c space.c teams.c topic_space.c store_credentials.c sql_rules.c
     LINK lib_kafka_topic oidc_fetch identity lib_team risk flow delivery_spec archive delivery_spec controller_context controller_core_balance controller_core_election controller_core controller_core_coordinator controller_core_lag controller_core_lease controller_core_moves
          controller_state controller_core_scaling controller_state_secret iam_rights usage dynamodb proto_wire proto_net proto_route proto_schema base)

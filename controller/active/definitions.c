@@ -11,6 +11,7 @@
 #include "controller/active/flows.h"
 #include "controller/active/leases.h"
 #include "controller/active/site.h"
+#include "controller/active/sql_rules.h"
 #include "controller/active/store_credentials.h"
 #include "controller/context/definitions.h"
 #include "controller/state/secret/secret.h"
@@ -488,6 +489,8 @@ static bool waits_for_adoption(const struct controller *c, const Weir__Definitio
 void handle_definition_control(struct controller *c, struct session_call *call,
                                Weir__DefinitionControl *in)
 {
+    struct error error;
+    enum status status;
     if (in->action == WEIR__DEFINITION_CONTROL__ACTION__LIST) {
         list(c, call, in);
     } else if (in->definition == NULL) {
@@ -500,8 +503,8 @@ void handle_definition_control(struct controller *c, struct session_call *call,
                 : "this restored cluster may be a drill. If it replaces the original: weirctl archive adopt. Deliveries wait for six times the archive's lag after the restore");
     } else if (in->action == WEIR__DEFINITION_CONTROL__ACTION__GET) {
         get(c, call, in);
-    } else if (call->caller.role == RPC_ROLE_WORKER) {
-        session_reply_error(call, STATUS_DENIED, NULL, "workers do not change definitions");
+    } else if ((status = sql_rules_check(c, call->caller.role, in, &error)) != STATUS_OK) {
+        session_reply_error(call, status, NULL, "%s", error.text);
     } else if (resumes_in_a_drill(c, in)) {
         session_reply_error(
             call, STATUS_IN_USE, NULL,

@@ -8,13 +8,14 @@
 #include "base/stream_name.h"
 #include "controller/active/flows.h"
 #include "controller/active/rejected.h"
+#include "controller/active/sql_rules.h"
 #include "controller/context/definitions.h"
 #include "controller/state/db/flows.h"
-#include "lib/analytics/fence.h"
 #include "lib/delivery/spec/heartbeat.h"
 #include "lib/delivery/spec/report.h"
 #include "lib/delivery/spec/spec.h"
 #include "lib/flow/totals.h"
+#include "proto/schema/command_version.h"
 
 enum {
     LANE_WHOLE, /* the ids of lanes that are no shards or workers */
@@ -50,18 +51,9 @@ struct settings {
     struct idmap_node node;
     uint64_t round;
     uint64_t hold_ms;
-    uint64_t rules; /* of SQL: their version */
     bool from_queue, calls_function;
     char inputs[]; /* a delivery's source, or SQL's streams between commas; empty in old SQL */
 };
-
-/* weirctl 0.2.0 writes a body back without its revision, but keeps the fence. */
-static uint64_t rules_of(const struct node *body, struct arena *arena)
-{
-    const struct node *sql = node_get(body, "sql");
-    bool has_fence = sql != NULL && sql_without_fence(sql->text).size < sql->text.size;
-    return max_u64(number_of(body, "revision", arena), has_fence ? SQL_FENCE_REVISION : 1);
-}
 
 static struct settings *read_settings(const struct controller *c, const Weir__Definition *row)
 {
@@ -70,7 +62,6 @@ static struct settings *read_settings(const struct controller *c, const Weir__De
     bool is_delivery = strcmp(row->kind, SPEC_KIND) == 0;
     const struct node *sql = is_delivery ? NULL : parse(body, &arena);
     const char *inputs = text_of(sql, "reads", &arena);
-    uint64_t rules = rules_of(sql, &arena);
     struct spec *spec = arena_take(&arena, sizeof(*spec));
     if (is_delivery && spec != NULL) {
         status_ignore(spec_parse(body, spec, &(struct error){0}), "the known members suffice");
@@ -81,7 +72,6 @@ static struct settings *read_settings(const struct controller *c, const Weir__De
         return NULL;
     }
     memcpy(out->inputs, inputs, strlen(inputs) + 1);
-    out->rules = rules;
     if (is_delivery) {
         out->hold_ms = spec->from_queue ? spec->retry_delay_ms : spec->interval_ms;
         out->from_queue = spec->from_queue;
@@ -283,10 +273,9 @@ static void add_sql(struct flows *all, const Weir__Definition *row, const struct
     whole.is_failing = whole.error[0] != '\0' && number_of(newest, "is_notice", &arena) == 0;
     whole.is_unattended = newest == NULL;
     if (flow != NULL) {
-        /* Rules after the fence are only for the texts that need them. */
         flow->facts.has_old_rules =
-            number_of(newest, "lacks_correction", &arena) != 0 ||
-            settings->rules < min_u64(number_of(newest, "revision", &arena), SQL_FENCE_REVISION);
+            command_version_is_known(all->c, COMMAND_VERSION_9) &&
+            sql_rules_verdict(all->c, row, &arena, &(struct bytes){0}) == VERDICT_HELD;
     }
     add_tasks(all, flow, newest, whole.has_work, &arena);
     flow_track_lane(&all->tracker, flow, &whole);

@@ -37,7 +37,7 @@ void leases_flush(struct controller *c);
 void lease_command(struct controller *c, Weir__Command *command, uint32_t weight,
                    uint32_t *under_way);
 
-/* SQL workers hold its leases only as locks (apps/analytics/server/slots.c), so it has no lag. */
+/* SQL workers up to 1.3 hold its leases only as locks, so it has no lag. */
 static inline bool application_is_of_sql(const char *name)
 {
     return strcmp(name, "weir-sql") == 0;

@@ -34,7 +34,7 @@ weir_library(sql_record
 
 weir_library(sql_plan
     SOURCES plan/plan.c plan/names.c plan/bind.c plan/call.c plan/windows.c plan/source.c plan/query.c plan/result.c plan/checksum.c plan/moment.c plan/functions.c plan/records.c
-            plan/cast.c plan/differences.c plan/own.c plan/rules.c plan/clock.c
+            plan/cast.c plan/differences.c plan/own.c plan/old_rules.c plan/clock.c
             plan/statements.c plan/connector.c plan/inferred.c plan/topic.c plan/topic_options.c plan/input.c plan/relation.c plan/join.c plan/unnest.c plan/nested.c plan/arrays.c plan/group.c plan/time_window.c
             plan/top.c plan/distinct.c plan/offset.c plan/nodes.c plan/typed.c plan/zones.c plan/union.c plan/unread.c
             plan/changing.c plan/deletions.c plan/diff.c plan/heirs.c plan/carry.c plan/settle.c plan/temporal.c

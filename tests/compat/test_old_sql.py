@@ -5,7 +5,7 @@ import pathlib
 import pytest
 from old_programs import programs_of
 from test_sql_closed import SESSION, TABLES
-from test_sql_update import KEYS, TOTAL, WINDOW, Apps, Readers
+from test_sql_update import KEYS, TOTAL, WINDOW, Apps, Readers, wait_until_corrected
 
 from harness import Cluster, wait_for
 from harness.sql import Application, expire_input, lines, output, restart_later, rows_of, stamp
@@ -13,6 +13,7 @@ from harness.sql import Application, expire_input, lines, output, restart_later,
 
 def upgrade(c, bin_dir):
     c.upgrade(bin_dir)
+    wait_until_corrected(c, "a")
     wait_for("the snapshot of 1.0", 60, lambda: "restoring a snapshot" in c.log("analyst-1"))
 
 
@@ -83,6 +84,8 @@ def test_totals_of_1_1_survive_several_edits_and_a_crash(bin_dir, monkeypatch):
         c.load_env()
         wider = sql("SUM(v) AS total,")
         restart_later(c, monkeypatch, "+95m")
+        wait_for("the upgrade is finished", 60, lambda: c.run("weirctl", "upgrade", "finish", check=False).returncode == 0)
+        wait_until_corrected(c, "a")
         wait_for("the new worker", 60, lambda: "lost" not in c.run("weirctl", "sql", "update", "a", "-", "--dry-run", stdin=wider).stdout)
         app.update(wider, *batch(4))
         app.update_after_crash(sql("SUM(v) AS total,", "WHERE v <> 5"), *batch(5, 1))
@@ -103,11 +106,10 @@ def test_applications_of_bc0af23f_get_the_new_rules_with_their_state(bin_dir, tm
         apps.put(20, 1)
         for name in queries:
             apps.wait_until_read(name, 2 * len(KEYS))
-        cluster.bin = new
-        cluster.load_env()
         apps.let_the_input_expire(monkeypatch)
-        for name, query in queries.items():
-            assert not apps.sql("update", name, apps.file(name, query))["old_rules"]
+        cluster.upgrade(new)
+        for name in queries:
+            wait_until_corrected(cluster, name)
 
         apps.put(3, 2)
         apps.put(0, 30, "z")
@@ -128,12 +130,11 @@ def test_the_tables_of_1_0_are_merged(bin_dir, tmp_path, monkeypatch):
         app.apps.let_the_input_expire(monkeypatch)
         app.ask(timed=[1, 1], sums=[1, 2])
 
-        wait_for("a new worker reports", 60, lambda: "earlier release" not in app.store("update", "--dry-run").stderr)
+        wait_for("the upgrade is finished", 60, lambda: cluster.run("weirctl", "upgrade", "finish", check=False).returncode == 0)
+        wait_until_corrected(cluster, "a")
         fates = json.loads(app.store("update", "--json", added=f"SELECT a.k, v + w AS s {app.JOIN}").stdout)
         assert (fates["rebuilt"], fates["lost"], [state["operator"] for state in fates["kept"]].count("table")) == ([], [], 2)
         app.ask(timed=[1, 1, 1], sums=[1, 2, 3], added=[21])
 
-        app.store("update", "--accept-loss", program=f"{old}/weirctl")  # it expects a loss, but each query gets its copy back
-        app.ask(timed=[1, 1, 1, 1], sums=[1, 2, 3, 4], added=[21, 21])
         app.put("e", "a", w=21)
         app.wait_for_last("total", {"s": 121})

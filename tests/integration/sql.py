@@ -118,8 +118,8 @@ class Tests:
         wait_until(lambda: not missing(), 30, lambda: f"metrics lack {missing()}")
         listed = [s["name"] for s in self.c.json("weirctl", "stream", "list")["streams"]]
         every = [s["name"] for s in self.c.json("weirctl", "stream", "list", "--all")["streams"]]
-        expect("counts" in listed and "_weir_sql" not in listed, f"listed: {listed}")
-        expect("_weir_sql" in every, f"with --all: {every}")
+        expect("counts" in listed and not any(name.startswith("_weir_sql") for name in listed), f"listed: {listed}")
+        expect(any(name.startswith("_weir_sql_tasks_") for name in every), f"with --all: {every}")
 
     def applications_keep_running(self):
         """Its worker is killed again and again; stopped and started it goes on where it was."""
@@ -131,7 +131,7 @@ class Tests:
             CREATE PUMP p AS INSERT INTO counts SELECT STREAM "k", COUNT(*), ROWTIME FROM events
                 GROUP BY "k", STEP(events.ROWTIME BY INTERVAL '1' SECOND);
             CREATE OUTPUT FROM counts TO STREAM 'counts' FORMAT JSON;""")
-        # As a `create` leaves it that was interrupted, and as it is when retention has taken its records.
+        # As the weirctl of 1.3 leaves it.
         self.c.run("weirctl", "stream", "create", "_weir_sql", "--shards", "8")
         self.c.run("weirctl", "sql", "create", "counts", application)
         with socket.create_server(("127.0.0.1", 0)) as server:

@@ -135,25 +135,23 @@ def test_a_quiet_topic_closes_ksqldbs_window(sql):
     assert sql.written(name, 2) == [{"k": "k", "n": 2}, {"k": "k", "n": 1}]
 
 
-def test_a_text_that_needs_the_time_of_arrival_keeps_it(sql):
+def test_a_window_over_the_create_time_needs_a_watermark(sql):
     topic = sql.topic(("k", {"n": 1}))
-    rows, notes = sql.query(f"""CREATE TABLE t (n INT, ts TIMESTAMP(3) METADATA FROM 'timestamp') WITH ('topic' = '{topic}');
-        SELECT COUNT(*) FROM TABLE(TUMBLE(TABLE t, DESCRIPTOR(ts), INTERVAL '1' HOUR)) GROUP BY window_start, window_end""")
-    assert rows == [(1,)] and "is the time of arrival" in notes
+    result = sql.cluster.run("weir", "sql", "--until-now", "-c", f"""
+        CREATE TABLE t (n INT, ts TIMESTAMP(3) METADATA FROM 'timestamp') WITH ('topic' = '{topic}');
+        SELECT COUNT(*) FROM TABLE(TUMBLE(TABLE t, DESCRIPTOR(ts), INTERVAL '1' HOUR)) GROUP BY window_start, window_end""", check=False)
+    assert result.returncode != 0 and "WATERMARK" in result.stderr
 
 
-def test_an_application_of_1_2_keeps_the_time_of_arrival_until_it_is_upgraded(sql):
+def test_an_application_of_1_2_gets_the_create_time(sql):
     topic, name = sql.topic(("k", {"n": 1})), unique("app")
     text = ksqldb(topic, "n INT") + f"CREATE STREAM o WITH (KAFKA_TOPIC = '{name}') AS SELECT n, ROWTIME = {TEN} AS is_created FROM t;"
     sql.cluster.create(name, 1)
     sql.cluster.run(f"{programs_of('4366f038')}/weirctl", "sql", "create", name, "-", "--from", "trim-horizon", stdin=text)
-    assert sql.written(name, 1) == [{"n": 1, "is_created": False}]
-    for n, words, warning in (2, ("update", name, "-"), "their time of arrival"), (3, ("upgrade", name), "their create time"):
-        starts = sql.cluster.log("analyst-1").count(f"{name}: resuming")
-        assert warning in sql.cluster.run("weirctl", "sql", *words, stdin=text + " -- edited").stderr
-        wait_for("the new version runs", 60, lambda s=starts: sql.cluster.log("analyst-1").count(f"{name}: resuming") > s)
-        sql.produce(topic, ("k", {"n": n}))
-        assert sql.written(name, n)[n - 1:] == [{"n": n, "is_created": n == 3}]
+    sql.written(name, 1)
+    wait_for("the new version runs", 60, lambda: f"{name}: resuming" in sql.cluster.log("analyst-1"))
+    sql.produce(topic, ("k", {"n": 2}))
+    assert sql.written(name, 2)[1:] == [{"n": 2, "is_created": True}]
 
 
 def test_a_window_of_1_2_is_upgraded_to_the_create_time(sql):

@@ -284,159 +284,38 @@ def test_the_api_of_aws_keeps_state_if_it_is_asked_to(own_cluster, own_admin, tm
     assert update("MIN") == 4
 
 
-def test_only_new_applications_unnest_the_only_field(own_cluster):
-    def store(program, verb, name, *options, value="i.x", check=True):
-        return own_cluster.run(program, "sql", verb, name, "-", *options, check=check, stdin="CREATE TABLE e (l ARRAY<ROW<x INT>>);"
-                               f"CREATE STREAM o WITH ('stream' = '{name}') AS SELECT {value} AS x FROM e, UNNEST(l) AS i(x);")
-
-    def expect_rows(count):
-        own_cluster.run("weir", "put", "e", stdin='{"l": [{"x": 7}]}\n')
-        for name, value in ("new", 7), ("old", {"x": 7}):
-            lines = own_cluster.run("weir", "get", name, "--follow", "--count", str(count), timeout=60).stdout.splitlines()
-            assert [json.loads(line)["x"] for line in lines] == [value] * count
-            assert not own_cluster.json("weirctl", "sql", "describe", name).get("old_rules")
-
-    for name in "e", "new", "old":
-        own_cluster.create(name, 1)
-    store(f"{programs_of('2ec14c71')}/weirctl", "create", "old", "--from", "trim-horizon")
-    store("weirctl", "create", "new", "--from", "trim-horizon")
-    expect_rows(1)
-    assert ["whole ROW" in store("weirctl", "update", name).stderr for name in ("new", "old")] == [False, True]
-    for name, value in ("new", "i.x.x"), ("old", "i.x + 1"):
-        assert "in this application" in store("weirctl", "update", name, value=value, check=False).stderr
-    expect_rows(2)
-    assert "sql_old_rules" not in own_cluster.run("weirctl", "health", "--json", check=False).stdout
+def wait_until_corrected(cluster, name):
+    wait_for(f"{name} has the newest rules", 60,
+             lambda: not (found := cluster.json("weirctl", "sql", "describe", name)).get("old_rules") and found["state"] == "RUNNING")
 
 
-@pytest.mark.cluster(controllers=1, analysts=1, deliveries=1)
-def test_old_rules_beside_a_delivery(own_cluster, tmp_path):
-    """weirctl 1.0.0 takes a delivery's report for that of an old SQL worker."""
-    apps, run = Apps(own_cluster, tmp_path), own_cluster.run
-    with open(tmp_path / "t.csv", "a", encoding="utf-8") as table:  # so large that it is stored in a stream
-        table.writelines(f"unused{n},0\n" for n in range(30000))
-    (tmp_path / "lake").mkdir()
-    run("weirctl", "delivery", "target", "create", "lake", "--folder", str(tmp_path / "lake"))
-    run("weirctl", "delivery", "create", "raw", "--stream", "e", "--target", "lake", "--interval", "1s")
-    apps.put(100, 0)
-    wait_for("the delivery reports", 60, lambda: own_cluster.json("weirctl", "delivery", "describe", "raw")["report"]["records"] == 6)
-
-    def named():
-        findings = json.loads(run("weirctl", "health", "--json", check=False).stdout)["findings"]
-        return [finding["what_to_do"].split(";")[0] for finding in findings if finding["code"] == "sql_old_rules"]
-
-    own_cluster.local("term", "analyst-1")
-    query = TOTAL.replace("SUM(v * factor)", "SUM(v * factor) + CHAR_LENGTH(SUBSTRING(e.k || '2345', -2))")
-    apps.create("new", query)
-    own_cluster.create("old", 1)
-    run(f"{programs_of('2ec14c71')}/weirctl", "sql", "create", "old", apps.file("old", query), "--from", "trim-horizon")
-    own_cluster.local("start", "analyst-1")
-    apps.expect("new", 102)
-    apps.expect("old", 105)
-    assert [apps.sql("describe", name).get("old_rules") for name in ("new", "old")] == [None, True]
-    assert "weirctl sql upgrade old" in run("weirctl", "sql", "describe", "old").stdout
-    wait_for("health names it", 60, lambda: named() == ["weirctl sql upgrade old"])
-
-    (tmp_path / "t.csv").unlink()
-    assert not apps.sql("upgrade", "old")["lost"]
-    wait_for("the finding ends", 60, lambda: not named())
-    own_cluster.local("term", "analyst-1")  # it must load the table again
-    own_cluster.local("start", "analyst-1")
-    apps.put(20, 1)
-    apps.expect("old", 105, 102, 122)  # each key's current row is corrected too
-
-
-def test_applications_of_1_0_are_named_if_newer_rules_correct_them(own_cluster):
-    run = own_cluster.run
-    queries = {"sound": "k FROM e", "keyed": "k FROM t", "truth": "k FROM e WHERE k IS TRUE", "marked": "k FROM d",
-               "hour": "DATE_TRUNC('hour', ts, 'Europe/Berlin') AS h FROM e", "anti": "v FROM e ANTI JOIN t USING (k)"}
-    wrong = set(queries) - {"sound", "keyed"}
-    for name in "e", "t", "d", "o":
-        own_cluster.create(name, 1)
-    for name, query in queries.items():
-        run(f"{programs_of('2ec14c71')}/weirctl", "sql", "create", name, "-", stdin=f"""CREATE TABLE e (k STRING, ts TIMESTAMP);
-            CREATE TABLE t (k STRING PRIMARY KEY NOT ENFORCED, v INT); CREATE TABLE d (k STRING PRIMARY KEY NOT ENFORCED, __deleted BOOLEAN);
-            CREATE TABLE o WITH ('stream' = 'o') AS SELECT {query};""")
-
-    def described():
-        return {name for name in queries if own_cluster.json("weirctl", "sql", "describe", name).get("old_rules")}
-
-    def named():
-        findings = json.loads(run("weirctl", "health", "--json", check=False).stdout)["findings"]
-        return {finding["what_to_do"].split(";")[0].split()[-1] for finding in findings if finding["code"] == "sql_old_rules"}
-
-    assert described() == wrong
-    wait_for("health names them", 60, lambda: named() == wrong)
-    assert "this kind of join" in run("weirctl", "sql", "upgrade", "anti", check=False).stderr
-    for name in wrong - {"anti"}:
-        run("weirctl", "sql", "upgrade", name)
-    wait_for("their findings end", 60, lambda: named() == {"anti"})
-    run("weirctl", "sql", "stop", "anti")
-    assert described() == {"anti"}
-
-
-def test_the_clock_before_a_window_is_corrected_by_an_upgrade(own_cluster):
+def test_the_clock_before_a_window_of_1_1_is_corrected(own_cluster):
     """Each record is an hour old when it arrives."""
-    run = own_cluster.run
-    own_cluster.create("e", 1)
-    for name, weirctl in ("old", f"{programs_of('4891400d')}/weirctl"), ("new", "weirctl"):
+    for name in "eo":
         own_cluster.create(name, 1)
-        run(weirctl, "sql", "create", name, "-", stdin=f"""CREATE TABLE e (ts TIMESTAMP(3), WATERMARK FOR ts AS ts);
-            CREATE TABLE o WITH ('stream' = '{name}') AS SELECT MAX(TIMESTAMPDIFF(HOUR, ts, CURRENT_TIMESTAMP)) AS hours
-            FROM e GROUP BY TUMBLE(ts, INTERVAL '1' SECOND);""")
-        wait_for(f"{name} runs", 60, lambda name=name: own_cluster.json("weirctl", "sql", "describe", name)["state"] == "RUNNING")
+    own_cluster.run(f"{programs_of('4891400d')}/weirctl", "sql", "create", "a", "-", stdin="""
+        CREATE TABLE e (ts TIMESTAMP(3), WATERMARK FOR ts AS ts);
+        CREATE TABLE o WITH ('stream' = 'o') AS SELECT MAX(TIMESTAMPDIFF(HOUR, ts, CURRENT_TIMESTAMP)) AS hours
+        FROM e GROUP BY TUMBLE(ts, INTERVAL '1' SECOND);""")
+    wait_until_corrected(own_cluster, "a")
     first = int(time.time()) - 3700
-
-    def expect(second, old, new):
-        run("weir", "put", "e", stdin=lines([{"ts": first + second}]))
-        for name, hours in ("old", old), ("new", new):
-            wait_for(f"{name} gives {hours}", 60, lambda n=name, h=hours: [row[0] for row in rows_of(own_cluster, n)] == h)
-
-    expect(0, [], [])
-    expect(2, [0], [1])
-    assert [own_cluster.json("weirctl", "sql", "describe", name).get("old_rules") for name in ("old", "new")] == [True, None]
-    run("weirctl", "sql", "upgrade", "old")
-    wait_for("the upgrade has ended", 60, lambda: own_cluster.json("weirctl", "sql", "describe", "old")["state"] == "RUNNING")
-    expect(4, [0, 1], [1, 1])
-    assert not own_cluster.json("weirctl", "sql", "describe", "old").get("old_rules")
+    own_cluster.run("weir", "put", "e", stdin=lines([{"ts": first}, {"ts": first + 2}]))
+    wait_for("the first window", 60, lambda: rows_of(own_cluster, "o")[:1] == [(1,)])
 
 
-def test_the_json_key_of_a_tombstone_is_read_after_an_upgrade(own_cluster):
-    run = own_cluster.run
-    own_cluster.create("t", 1)
-
-    def text(name):
-        return f"""CREATE TABLE t (id STRING PRIMARY KEY NOT ENFORCED);
-            CREATE TABLE o WITH ('stream' = '{name}') AS SELECT COUNT(*) AS n FROM t;"""
-
+def test_a_table_of_1_2_gets_to_read_the_json_keys_of_tombstones(own_cluster):
     def put(name, record):
-        run("weir", "put", "t", "--key", json.dumps({"id": name}), stdin=json.dumps(record))
+        own_cluster.run("weir", "put", "t", "--key", json.dumps({"id": name}), stdin=json.dumps(record))
 
-    def expect(**counts):
-        for name, count in counts.items():
-            wait_for(f"{name} counts {count}", 60, lambda n=name, c=count: [row[0] for row in rows_of(own_cluster, n)][-1:] == [c])
-
-    def has_old_rules(name):
-        return own_cluster.json("weirctl", "sql", "describe", name).get("old_rules")
-
-    for name, weirctl in ("old", f"{programs_of('4366f038')}/weirctl"), ("new", "weirctl"):
+    for name in "to":
         own_cluster.create(name, 1)
-        run(weirctl, "sql", "create", name, "-", "--from", "trim-horizon", stdin=text(name))
     for name in "abc":
         put(name, {"id": name})
-    expect(old=3, new=3)
-    assert not has_old_rules("old")
-    run("weirctl", "sql", "update", "old", "-", stdin=text("old") + " -- an ordinary update keeps the reading")
+    own_cluster.run(f"{programs_of('4366f038')}/weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin="""
+        CREATE TABLE t (id STRING PRIMARY KEY NOT ENFORCED); CREATE TABLE o WITH ('stream' = 'o') AS SELECT COUNT(*) AS n FROM t;""")
+    wait_until_corrected(own_cluster, "a")
     put("a", None)
-    expect(old=3, new=2)
-    wait_for("the missed tombstone is reported", 60, lambda: has_old_rules("old"))
-    assert not has_old_rules("new")
-
-    assert not own_cluster.json("weirctl", "sql", "upgrade", "old")["lost"]
-    wait_for("the upgrade has ended", 60, lambda: own_cluster.json("weirctl", "sql", "describe", "old")["state"] == "RUNNING")
-    put("a", None)
-    put("b", None)
-    expect(old=1, new=1)
-    assert not has_old_rules("old")
+    wait_for("the row is deleted", 60, lambda: [row[0] for row in rows_of(own_cluster, "o")][-2:] == [3, 2])
 
 
 class Readers:

@@ -195,6 +195,7 @@ static void code_body(struct codec *c, void *object)
         code_text(c, "reads", &body->reads);
         code_text(c, "writes", &body->writes);
     }
+    OPTIONAL_NUMBER(c, "keeps_standard", body->keeps_standard);
     OPTIONAL_NUMBER(c, "loss_version", body->loss_version);
     OPTIONAL_NUMBER(c, "repeats_version", body->repeats_version);
     OPTIONAL_NUMBER(c, "lossless_ms", body->lossless_ms);
@@ -213,7 +214,7 @@ void definition_write(const struct definition_body *body, struct json *out)
     struct arena arena = {0};
     struct definition_body copy = *body;
     copy.sql = body->revision >= SQL_FENCE_REVISION ? sql_with_fence(&arena, body->sql) : body->sql;
-    copy.revision += body->reads_keys ? REVISION_KEYS_STEP : 0;
+    copy.revision = definition_revision(body);
     code_object(&(struct codec){.out = out}, code_body, &copy);
     out->failed |= arena.failed;
     arena_release(&arena);
@@ -228,18 +229,12 @@ enum status definition_read(struct bytes text, struct arena *arena, struct defin
     out->sql = sql_without_fence(out->sql);
     /* weirctl of 557dabd writes a body back without its revision. */
     out->revision = has_fence && out->revision == 0 ? SQL_FENCE_REVISION : out->revision;
-    out->reads_keys = out->revision > SQL_RULES_NEWEST && out->revision <= DEFINITION_REVISION;
-    out->revision -= out->reads_keys ? REVISION_KEYS_STEP : 0;
+    out->reads_keys = out->revision > SQL_RULES_5;
+    out->revision -= out->reads_keys && out->revision < SQL_RULES_9 ? REVISION_KEYS_STEP : 0;
     return !c.failed && (out->sql.size > 0 || out->api.size > 0) ? STATUS_OK : STATUS_CORRUPT;
 }
 
 /* ---- reports ---- */
-
-bool trouble_of_1_0_is_advice(const char *trouble)
-{
-    static const char prefix[] = "scaling is refused: ";
-    return strncmp(trouble, prefix, sizeof(prefix) - 1) == 0;
-}
 
 bool report_is_blocked(const struct definition_report *report)
 {
@@ -274,7 +269,11 @@ static void code_report(struct codec *c, void *object)
     NUMBER(c, "is_advice", report->is_advice);
     NUMBER(c, "is_undrained", report->is_undrained);
     NUMBER(c, "spared", report->spared);
-    NUMBER(c, "lacks_correction", report->lacks_correction);
+    if (!c->out || report->judged != 0) {
+        NUMBER(c, "judged", report->judged);
+        NUMBER(c, "verdict", report->verdict);
+        (void)code_string(c, "obstacle", report->obstacle, sizeof(report->obstacle));
+    }
     NUMBER(c, "millicores_wanted", report->millicores_wanted);
     for (size_t i = 0; has_element(c, "tasks", i, i < report->task_count); i++) {
         const bool fits = i < APPLICATION_TASKS_MAX;
@@ -296,7 +295,6 @@ enum status definition_report_read(struct bytes text, struct arena *arena,
     struct codec c = {.in = {text.data, text.data + text.size, arena, 0, JSON_DEPTH_MAX}};
     *out = (struct definition_report){0};
     code_object(&c, code_report, out);
-    out->is_advice |= trouble_of_1_0_is_advice(out->trouble);
     return c.failed ? STATUS_CORRUPT : STATUS_OK;
 }
 
@@ -312,29 +310,6 @@ _Static_assert((int)POSITIONS_MAX < (int)ENTRY_BYTES,
 static int64_t distance_of(uint8_t code)
 {
     return ((int64_t)(8 + (code - 1) % 8) << (code - 1) / 8) * 125;
-}
-
-static uint8_t code_of(const struct position *position)
-{
-    uint8_t code = position->from_ms != 0;
-    while (code > 0 && code < UINT8_MAX &&
-           position->time_ms - distance_of(code) > position->from_ms) {
-        code++;
-    }
-    return code;
-}
-
-size_t positions_write(const struct position *positions, size_t count,
-                       uint8_t out[POSITIONS_MAX * POSITION_BYTES])
-{
-    for (size_t i = 0; i < count; i++) {
-        uint8_t *at = out + i * ENTRY_BYTES;
-        put_u64(at, positions[i].id);
-        put_u32(at + 8, positions[i].begin);
-        put_u64(at + 12, (uint64_t)positions[i].time_ms);
-        out[count * ENTRY_BYTES + i] = code_of(&positions[i]);
-    }
-    return count * POSITION_BYTES;
 }
 
 size_t positions_read(struct bytes note, struct position out[POSITIONS_MAX])

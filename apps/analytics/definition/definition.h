@@ -7,10 +7,11 @@
 #include "base/crc32c.h"
 #include "base/json.h"
 #include "base/status.h"
+#include "lib/analytics/verdict.h"
 #include "lib/sql/value/rules.h"
 
 #define DEFINITION_KIND "sql"
-/* Its shards are the slots, by which workers up to 557dabd share applications (server/slots.c). */
+/* Its shards are the slots, by which workers of 0.2.0 shared applications (server/slots_import.c). */
 #define DEFINITION_STREAM "_weir_sql"
 
 enum {
@@ -28,7 +29,7 @@ enum definition_from { DEFINITION_FROM_TEXT, DEFINITION_FROM_NOW, DEFINITION_FRO
  * Revisions 6 to 8 are stored for SQL_RULES_3 to SQL_RULES_5 with `reads_keys`, and definition_read()
  * takes them apart again. One number holds both, because an older weirctl writes a body back without
  * the fields that it does not know. */
-enum { REVISION_KEYS_STEP = 3, DEFINITION_REVISION = SQL_RULES_NEWEST + REVISION_KEYS_STEP };
+enum { REVISION_KEYS_STEP = 3, DEFINITION_REVISION = SQL_RULES_NEWEST };
 
 /* A reference table that is too large for the definition: see tables/tables.h. */
 enum { TABLE_BYTES_MAX = 1 << 30, TABLE_STREAM_NAME_BYTES = 48 };
@@ -84,8 +85,8 @@ struct definition_body {
     struct stored_table stored[DEFINITION_TABLES_MAX]; /* or where they are */
     size_t table_count;
     uint32_t revision;
-    /* As plan_reads_keys(), and the opposite of plan_given.is_of_1_2; only from SQL_RULES_3 on. */
-    bool reads_keys;
+    bool reads_keys;          /* the opposite of plan_given.is_of_1_2; always from SQL_RULES_9 on */
+    bool keeps_standard;      /* as in plan_given */
     uint32_t loss_version;    /* for reports: the last one that has lost state; 0: none */
     uint32_t repeats_version; /* the last one for which the user has accepted repeated results */
     int64_t lossless_ms;      /* when its update was found to lose no state; 0: it may lose some */
@@ -100,6 +101,18 @@ struct definition_body {
 static inline enum sql_rules definition_rules(const struct definition_body *body)
 {
     return body->revision == 0 ? SQL_RULES_1 : (enum sql_rules)body->revision;
+}
+
+static inline bool definition_has_old_rules(const struct definition_body *body)
+{
+    return body->sql.size > 0 && body->revision < DEFINITION_REVISION;
+}
+
+/* The number that is stored. */
+static inline uint32_t definition_revision(const struct definition_body *body)
+{
+    return body->revision +
+           (body->reads_keys && body->revision <= SQL_RULES_5 ? REVISION_KEYS_STEP : 0);
 }
 
 static inline uint32_t definition_table_sum(const struct definition_body *body, size_t i)
@@ -132,16 +145,15 @@ struct task_report {
     uint64_t spilled_bytes; /* of its state, on disk */
 };
 
-/* Release 1.0 has no `is_advice`, and knows such a trouble by its prefix. */
-bool trouble_of_1_0_is_advice(const char *trouble);
-
 struct definition_report {
     uint64_t records, errors, put;
     int64_t time_ms;                        /* up to which its streams were read; 0: unknown */
     uint32_t version;                       /* of the definition that runs; 0: it is not said */
     char trouble[DEFINITION_TROUBLE_BYTES]; /* why it does not run; "" */
     bool is_advice;                         /* it runs in spite of `trouble` */
-    bool lacks_correction;                  /* as in its plan */
+    uint32_t judged;                        /* the version that the verdict is about; 0: none */
+    enum rules_verdict verdict;
+    char obstacle[DEFINITION_TROUBLE_BYTES];
     uint64_t gaps, gap_ms; /* in its input, that this worker has met; the time since the last */
     bool is_for_gaps;      /* it is not the coordinator's, so only its gaps count */
     int64_t from_ms;       /* from when its windows in event time need records; 0: unknown */
@@ -169,8 +181,6 @@ struct position {
      * an eighth further back. */
     int64_t from_ms;
 };
-size_t positions_write(const struct position *positions, size_t count,
-                       uint8_t out[POSITIONS_MAX * POSITION_BYTES]);
 size_t positions_read(struct bytes note, struct position out[POSITIONS_MAX]);
 
 /* Parts of the trouble of an update that waits for consent to a loss. */

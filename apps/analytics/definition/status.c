@@ -48,9 +48,9 @@ void application_status(const struct weir_definitions *list, const struct weir_d
         definition_read(bytes_of(row->body, row->body_size), &arena, &body) == STATUS_OK) {
         out->loss_version = body.loss_version;
         memcpy(out->partial, body.handover.partial, sizeof(out->partial));
-        out->has_old_rules = body.sql.size > 0 && definition_rules(&body) < SQL_RULES_USUAL;
+        out->has_old_rules = definition_has_old_rules(&body);
     }
-    out->has_old_rules |= is_current && report->lacks_correction;
+    out->has_old_rules |= report->judged == row->version;
     arena_release(&arena);
     is_current &= strcmp(report->trouble, FLOW_SQL_ENDED_UNSAVED) != 0; /* left by a stop */
     if (row->paused) {

@@ -24,7 +24,9 @@ static uint64_t format_hash(const struct plan *plan, const struct plan_input *in
     uint64_t hash = lineage_mix_text(record_format_number(format), input->source);
     hash = lineage_mix_text(hash + format->has_gzip, format->row_path);
     hash = lineage_mix_text(hash + format->has_header, format->delimiter);
-    hash = lineage_mix_text(hash + plan->rules, format->row_delimiter);
+    /* From SQL_RULES_2 on, the rules change only what tables with a key accept. */
+    bool counts_rules = plan->rules == SQL_RULES_1 || plan->keyed_input.line != 0;
+    hash = lineage_mix_text(hash + (counts_rules ? plan->rules : 0), format->row_delimiter);
     return hash + (format->kind == RECORD_CSV ? plan->streams[input->stream].count : 0);
 }
 

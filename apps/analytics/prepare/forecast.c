@@ -179,11 +179,11 @@ static const struct retained *find_expired(const struct outlook *o, const struct
     return NULL;
 }
 
-/* As diff_side.expired. None while that is in doubt, or for workers of 1.1, which carry no state. */
+/* As diff_side.expired. None while that is in doubt. */
 static uint32_t expired_inputs(const struct outlook *o)
 {
     const struct plan *plan = o->diff->after.plan;
-    const bool counts = o->p->worker_rules >= SQL_RULES_5 && o->retention.doubt.status == WEIR_OK;
+    const bool counts = o->retention.doubt.status == WEIR_OK;
     uint32_t bits = 0;
     for (size_t i = 0; counts && i < plan->input_count; i++) {
         bits |= (uint32_t)(find_expired(o, &plan->inputs[i]) != NULL) << i;
@@ -369,6 +369,7 @@ enum weir_status forecast_update(const struct preparation *p, const struct defin
     o.leaves_age_to_worker = diff->after.expired != 0 && o.is_stopped && o.report.from_ms == 0;
     out->trusts_worker = o.leaves_age_to_worker;
     out->is_running = o.is_running;
+    out->needs_snapshots = o.has_snapshots;
     out->waits_for_loss = strstr(o.report.trouble, LOSS_CAUSE) != NULL;
     out->state_from_ms = state_from_ms(&o);
     out->has_errors = o.report.errors > 0;

@@ -6,8 +6,6 @@
 #include "apps/analytics/live/live.h"
 #include "apps/analytics/prepare/internal.h"
 #include "client/admin/admin.h"
-#include "lib/aws/tree.h"
-#include "lib/delivery/spec/heartbeat.h"
 
 /* *out_pairs: of a shard that it reads and one that it writes. */
 static enum weir_status count_pairs(const struct preparation *p, uint64_t *out_pairs,
@@ -64,82 +62,6 @@ static enum weir_status keep_order(const struct preparation *p, const struct pla
     return error->status = WEIR_INVALID;
 }
 
-/* A list comes with the reports of all kinds of definitions, and with the workers' heartbeats. */
-static bool is_about_application(const struct weir_definitions *list,
-                                 const struct weir_report *report)
-{
-    for (size_t i = 0; i < list->count; i++) {
-        if (list->definitions[i].id == report->definition) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* The most senior worker reports, and in an upgrade that is an old one until the last has gone.
- * False: no application runs. */
-static bool find_reported_rules(const struct weir_definitions *list, struct arena *arena,
-                                uint32_t *out)
-{
-    uint64_t age_ms = UINT64_MAX;
-    for (size_t i = 0; i < list->report_count; i++) {
-        const struct weir_report *from = &list->reports[i];
-        struct definition_report report;
-        if (from->age_ms < age_ms && is_about_application(list, from) &&
-            definition_report_read(bytes_of(from->body, from->body_size), arena, &report) ==
-                STATUS_OK &&
-            !report.is_for_gaps) {
-            age_ms = from->age_ms;
-            *out = report.revision;
-        }
-    }
-    return age_ms != UINT64_MAX;
-}
-
-static bool has_heartbeat_of_1_0(const struct weir_definitions *list, struct arena *arena)
-{
-    enum { FRESH_MS = 3000 };
-    for (size_t i = 0; i < list->report_count; i++) {
-        const struct weir_report *from = &list->reports[i];
-        const uint8_t *body = from->body;
-        const struct value *heartbeat = NULL;
-        if (from->definition == HEARTBEAT_DEFINITION && from->age_ms < FRESH_MS &&
-            from->body_size > HEARTBEAT_ID_BYTES &&
-            tree_read(arena,
-                      bytes_of(body + HEARTBEAT_ID_BYTES, from->body_size - HEARTBEAT_ID_BYTES),
-                      &heartbeat) == STATUS_OK &&
-            value_is(heartbeat, "program", "weir-analyst") &&
-            !value_get(heartbeat, "cannot_start")) {
-            return true;
-        }
-    }
-    return false;
-}
-
-enum weir_status fetch_worker_rules(const struct preparation *p, uint32_t *out,
-                                    struct weir_error *error)
-{
-    struct weir_define_options options = {
-        .what = WEIR_DEFINE_LIST, .definition = {.kind = DEFINITION_KIND}, .want_reports = true};
-    struct weir_definitions *list = NULL;
-    struct arena arena = {0};
-    bool exists = p->old->sql.size > 0;
-    *out = DEFINITION_REVISION;
-    enum weir_status status = weir_define(p->client, &options, p->timeout_ms, &list, error);
-    if (status == WEIR_DENIED && exists && p->name) { /* the caller may only see this application */
-        options.what = WEIR_DEFINE_GET;
-        options.definition.name = p->name;
-        status = weir_define(p->client, &options, p->timeout_ms, &list, error);
-    }
-    if (status == WEIR_OK && !find_reported_rules(list, &arena, out) && exists &&
-        has_heartbeat_of_1_0(list, &arena)) {
-        *out = SQL_RULES_2;
-    }
-    arena_release(&arena);
-    weir_definitions_free(list);
-    return status == WEIR_DENIED ? WEIR_OK : status;
-}
-
 /* What the worker would wait for. A rejection is better, since the old version then keeps running.
  * False: out of memory. */
 static bool foresee_repeats(struct handover_update update, struct transition transition,
@@ -170,24 +92,6 @@ static void note_totals(const struct preparation *p, const struct plan_diff *dif
     }
 }
 
-/* An ordinary update leaves keys and times as they are read, so it needs no consent for them. Only a text that
- * release 1.2 refuses has no choice. `before` is NULL if there is no old plan. Both plans are set to what
- * their bodies say. */
-static void choose_key_reading(const struct preparation *p, struct plan *before, struct plan *after,
-                               struct definition_body *body)
-{
-    bool may_change = !before || !(plan_reads_keys(before) || before->topic_input.line != 0) ||
-                      p->starts_over || p->is_upgrade || after->exceeds_1_2;
-    plan_keep_text_keys(after, false);
-    body->reads_keys = after->rules >= SQL_RULES_3 &&
-                       (plan_reads_keys(after) || after->uses_topics) &&
-                       (p->old->reads_keys || (p->may_read_keys && may_change));
-    plan_keep_text_keys(after, !body->reads_keys);
-    if (before) {
-        plan_keep_text_keys(before, !p->old->reads_keys);
-    }
-}
-
 static bool reads_create_time(const struct plan *plan)
 {
     bool reads = false;
@@ -200,61 +104,30 @@ static bool reads_create_time(const struct plan *plan)
     return reads;
 }
 
-static enum weir_status replace_old(const struct preparation *p, struct plan *after,
-                                    struct definition_body *body, struct forecast *out,
-                                    struct weir_error *error);
-
-/* As replace_old(), for a text that is to read its topics as release 1.2 did. */
-static enum weir_status replace_as_in_1_2(const struct preparation *p, const struct plan *after,
-                                          struct definition_body *body, struct forecast *out,
-                                          struct weir_error *error)
+/* NULL: it has no SQL, or none that can be planned. */
+static struct plan *plan_stored(const struct definition_body *body)
 {
-    const struct plan_given given = {.is_of_1_2 = true, .rules = after->rules};
-    struct plan *plan = plan_new(body->sql, &given, &(struct sql_errors){0});
-    struct preparation older = *p;
-    older.may_read_keys = false;
-    enum weir_status status =
-        plan
-            ? replace_old(&older, plan, body, out, error)
-            : call_fail(
-                  error, WEIR_INVALID,
-                  "this SQL reads or writes topics in a way that release 1.2 does not know: finish the upgrade of the cluster and its workers first");
-    if (status == WEIR_OK && reads_create_time(after)) {
-        sql_error_add(
-            &out->warnings, after->topic_input,
-            p->may_read_keys
-                ? "weirctl sql upgrade gives it the create time"
-                : "run weirctl sql upgrade when the cluster and its workers are upgraded",
-            "warning: as in release 1.2, the time of this topic's records is their time of arrival");
-    }
-    plan_free(plan);
-    return status;
+    const struct plan_given given = definition_given(body);
+    return body->sql.size > 0 ? plan_new(body->sql, &given, &(struct sql_errors){0}) : NULL;
 }
 
-/* `after`: the new text under some rules. */
-static enum weir_status replace_old(const struct preparation *p, struct plan *after,
+struct plan_given definition_next_given(const struct definition_body *old)
+{
+    struct plan *before = definition_has_old_rules(old) ? plan_stored(old) : NULL;
+    const struct plan_given given = {.keeps_standard = old->keeps_standard ||
+                                                       (before && before->is_select_standard)};
+    plan_free(before);
+    return given;
+}
+
+/* `before` is NULL if the old version has no plan. */
+static enum weir_status replace_old(const struct preparation *p, struct plan *before,
                                     struct definition_body *body, struct forecast *out,
                                     struct weir_error *error)
 {
-    const struct plan_given given = {.is_lenient = true,
-                                     .is_stored = true,
-                                     .is_of_1_2 = !p->old->reads_keys,
-                                     .rules = definition_rules(p->old)};
-    struct plan *before =
-        p->old->sql.size > 0 ? plan_new(p->old->sql, &given, &(struct sql_errors){0}) : NULL;
-    body->revision = after->rules;
-    choose_key_reading(p, before, after, body);
-    if (after->uses_topics && !body->reads_keys) {
-        plan_free(before);
-        return replace_as_in_1_2(p, after, body, out, error);
-    }
-    if (p->old->sql.size == 0) {
-        return WEIR_OK;
-    }
-    bool has_new_workers = p->worker_rules >= SQL_RULES_3; /* after 1.0 */
+    struct plan *after = p->plan;
     struct plan_diff diff = {.before = definition_diff_side(p->old, before),
-                             .after = definition_diff_side(body, after),
-                             .forbids_heirs = !has_new_workers};
+                             .after = definition_diff_side(body, after)};
     enum weir_status status = p->starts_over ? WEIR_OK : keep_order(p, before, body, error);
     status = status == WEIR_OK && before ? forecast_update(p, body, &diff, out, error) : status;
     if (status == WEIR_OK && before && !p->starts_over) {
@@ -270,11 +143,12 @@ static enum weir_status replace_old(const struct preparation *p, struct plan *af
                                                .has_history = out->has_history,
                                                .spared = out->spared,
                                                .has_errors = out->has_errors,
-                                               .has_snapshots = has_new_workers};
+                                               .has_snapshots = true};
         struct transition transition = {0};
         bool is_planned = handover_plan(&update, &body->handover, &transition, &out->warnings);
         out->keeps_all &= !transition.reroutes;
-        if (has_new_workers && out->is_running) {
+        out->drains = transition.drain.outputs != 0;
+        if (out->is_running) {
             is_planned &= foresee_repeats(update, transition, out);
         }
         out->needs_old_version = transition.needs_snapshot || transition.changes_marks ||
@@ -290,107 +164,65 @@ static enum weir_status replace_old(const struct preparation *p, struct plan *af
         status = is_planned && !p->plan->arena.failed ? WEIR_OK : call_lacks_memory(error);
     }
     arena_release(&diff.arena);
-    plan_free(before);
     return status;
 }
 
-/* ---- the rules ---- */
-
-/* SQL_RULES_4 change the types of output columns, so no update adds or removes that change. */
-static enum sql_rules allowed_rules(const struct preparation *p, uint32_t newest)
+/* How a text that was written for its old rules might go wrong under the newest; NULL: it cannot. */
+static const char *find_reliance(const struct preparation *p, const struct plan *before)
 {
-    bool has_field = p->plan->single_field.line != 0;
-    bool takes_field = p->old->sql.size > 0 ? definition_rules(p->old) >= SQL_RULES_4
-                                            : has_field && newest >= SQL_RULES_4;
-    if (p->plan->rules == SQL_RULES_5 && newest >= SQL_RULES_5 && (takes_field || !has_field)) {
-        return SQL_RULES_5;
+    const struct plan *plan = p->plan;
+    for (size_t i = 0; before->rules == SQL_RULES_1 && i < plan->input_count; i++) {
+        const struct plan_stream *stream = &plan->streams[plan->inputs[i].stream];
+        if (p->old->revision == 0 && plan->inputs[i].format.kind == RECORD_CSV) {
+            return "its CSV records may have extra fields, which would then be rejected";
+        }
+        for (size_t k = 0; k < stream->count; k++) {
+            if (type_is_nested(stream->columns[k].type) && !stream->columns[k].is_unused) {
+                return "its nested values may have undeclared fields, which would then be left out";
+            }
+        }
     }
-    return takes_field ? SQL_RULES_4 : p->plan->rules < SQL_RULES_3 ? p->plan->rules : SQL_RULES_3;
+    return before->relies_on_old_rules;
 }
 
-/* As replace_old(). */
-static enum weir_status replace_keeping_types(const struct preparation *p,
-                                              struct definition_body *body, struct forecast *out,
-                                              struct weir_error *error)
+static const char *find_obstacle(const struct preparation *p, const struct forecast *forecast)
 {
-    const struct plan_given given = {.rules = allowed_rules(p, p->worker_rules)};
-    if (given.rules == p->plan->rules) {
-        return replace_old(p, p->plan, body, out, error);
+    if (forecast->lost > 0) {
+        const struct bytes text = arena_format(
+            &p->plan->arena,
+            "the state of the %s of line %u would be lost: it changes, and its input has expired in part",
+            forecast->states[0].name, forecast->states[0].line);
+        return text.data ? (const char *)text.data : "state would be lost";
     }
-    bool is_newest = given.rules >= SQL_RULES_4;
-    struct plan *plan = plan_new(body->sql, &given, &(struct sql_errors){0});
-    if (!plan || (plan->single_field.line != 0 && p->plan->single_field.line == 0)) {
-        plan_free(plan);
+    return forecast->drains               ? "its open windows would be closed early"
+           : forecast->warnings.count > 0 ? "rows could be repeated or missing"
+                                          : NULL;
+}
+
+static enum weir_status compare_rules(const struct preparation *p, const struct plan *before,
+                                      struct forecast *out, struct weir_error *error)
+{
+    const struct plan *after = p->plan;
+    if (p->is_upgrade && before->is_select_standard != after->is_select_standard) {
         return call_fail(
             error, WEIR_INVALID,
-            is_newest
-                ? "in this application, UNNEST(…) AS t(x) gives the only field of a ROW: write AS item, and select item.field"
-                : "in this application, UNNEST(…) AS t(x) gives the whole ROW: write AS item, and select item.field");
+            "its SELECT would become standard SQL: write SELECT STREAM, and use weirctl sql update");
     }
-    enum weir_status status = replace_old(p, plan, body, out, error);
-    plan_free(plan);
-    return status;
-}
-
-/* For a body that is complete under newer rules: gives it these, if the workers or its state need that.
- * Then *out_reason says which. */
-static enum weir_status fall_back(const struct preparation *p, enum sql_rules rules,
-                                  struct definition_body *body, struct forecast *out,
-                                  const char **out_reason, struct weir_error *error)
-{
-    bool waits = p->worker_rules <= (uint32_t)rules, loses = out->lost > 0 && !p->accepts_loss;
-    struct plan *plan = waits || loses ? plan_new(body->sql, &(struct plan_given){.rules = rules},
-                                                  &(struct sql_errors){0})
-                                       : NULL;
-    struct definition_body other = *body;
-    struct forecast forecast = {0};
-    enum weir_status status = plan ? replace_old(p, plan, &other, &forecast, error) : WEIR_OK;
-    if (plan && status == WEIR_OK && (waits || forecast.lost == 0)) {
-        *body = other;
-        *out = forecast;
-        *out_reason =
-            waits ? "some workers are of an earlier release: update it again when they are upgraded"
-                  : "the new rules would lose state: to get them, update it with --accept-loss";
+    const char *reliance = find_reliance(p, before);
+    out->obstacle = reliance ? reliance : find_obstacle(p, out);
+    out->changes_results = before->lacks_correction || before->rules == SQL_RULES_1 ||
+                           (!p->old->reads_keys && (after->uses_topics || plan_reads_keys(after)));
+    if (reliance) {
+        sql_error_add(&out->warnings, (struct place){1, 1, 0, 1}, "check that with weir sql replay",
+                      "warning: the application gets the rules of this release, but %s", reliance);
     }
-    plan_free(plan);
-    return status;
-}
-
-static enum weir_status choose_rules(const struct preparation *p, struct definition_body *body,
-                                     struct forecast *out, struct weir_error *error)
-{
-    enum weir_status status = WEIR_OK;
-    const char *reason = NULL;
-    if (body->revision == SQL_RULES_5 && definition_rules(p->old) < SQL_RULES_5) {
-        status = fall_back(p, allowed_rules(p, SQL_RULES_4), body, out, &reason, error);
-    }
-    if (p->plan->rules == SQL_RULES_5 && body->revision < SQL_RULES_5) {
-        out->lacks_correction = true;
-        sql_error_add(&out->warnings, p->plan->clock,
-                      reason ? reason
-                             : "declare a column in the input, arrived AS PROCTIME(), and use that",
-                      "warning: as in release 1.1, this is the row's event time, not its arrival");
-    }
-    reason = NULL;
-    if (status == WEIR_OK && body->revision >= SQL_RULES_3 &&
-        definition_rules(p->old) < SQL_RULES_3) {
-        status = fall_back(p, SQL_RULES_2, body, out, &reason, error);
-    }
-    if (reason && p->plan->corrected.line != 0) {
-        out->lacks_correction = true;
-        sql_error_add(&out->warnings, p->plan->corrected, reason,
-                      "warning: this keeps the results of release 1.0, which can be wrong");
-    }
-    if (reason && p->plan->keyed_input.line != 0) {
+    if (!p->old->reads_keys && !p->starts_over && after->topic_input.line != 0 &&
+        reads_create_time(after)) {
         sql_error_add(
-            &out->warnings, p->plan->keyed_input, reason,
-            "warning: as in release 1.0, each query keeps its own copy of this table, and a declared " DELETED_FIELD
-            " deletes no row");
+            &out->warnings, after->topic_input, NULL,
+            "warning: from this version on, the time of a topic's records is their create time");
     }
-    if (status == WEIR_OK && definition_rules(p->old) == SQL_RULES_1 && !p->plan->has_ttl) {
-        status = fall_back(p, SQL_RULES_1, body, out, &out->old_rules, error);
-    }
-    return status;
+    return WEIR_OK;
 }
 
 /* An earlier update may still be pending. A version that changes no state, such as that of AWS's
@@ -442,13 +274,7 @@ enum weir_status definition_prepare(const struct preparation *p, struct definiti
                         "a SELECT by itself has no destination for its rows: write a pump")
         : plan->input_count == 0 ? call_fail(error, WEIR_INVALID, "the application reads no stream")
                                  : count_pairs(p, &pairs, error);
-    struct preparation complete = *p;
-    status = status == WEIR_OK ? fetch_worker_rules(p, &complete.worker_rules, error) : status;
-    plan_keep_text_keys(p->plan, false);
-    complete.may_read_keys = (plan_reads_keys(plan) || plan->uses_topics) &&
-                             complete.worker_rules >= DEFINITION_REVISION;
     status = status == WEIR_OK ? choose_registry(p, body, error) : status;
-    const bool has_keys = plan_reads_keys(plan);
     if (status != WEIR_OK) {
         return status;
     }
@@ -458,33 +284,18 @@ enum weir_status definition_prepare(const struct preparation *p, struct definiti
     body->handover = (struct handover){0};
     body->by_shard = plan->order == ORDER_BY_SHARD ||
                      (plan->order == ORDER_UNSAID && !plan->has_state && pairs <= PAIRS_MAX);
-    status = replace_keeping_types(&complete, body, out, error);
-    status = status == WEIR_OK ? choose_rules(&complete, body, out, error) : status;
-    if (plan->single_field.line != 0 && body->revision < SQL_RULES_4) {
-        sql_error_add(
-            &out->warnings, plan->single_field, "write UNNEST(…) AS item, and select item.field",
-            "warning: this is the whole ROW: only a new application on workers after 1.0 gets its only field");
+    const bool is_newest = plan->rules == SQL_RULES_NEWEST;
+    if (is_newest) {
+        body->revision = DEFINITION_REVISION;
+        body->reads_keys = true;
+        body->keeps_standard = plan->keeps_standard;
     }
-    if (p->is_upgrade && has_keys && !body->reads_keys && !complete.may_read_keys) {
-        sql_error_add(
-            &out->warnings, plan->keyed_input,
-            "upgrade it again when the upgrade of the cluster and its workers is finished",
-            "warning: as in release 1.2, a tombstone whose key is JSON or binary deletes no row");
+    struct plan *before = plan_stored(p->old);
+    status = p->old->sql.size > 0 ? replace_old(p, before, body, out, error) : WEIR_OK;
+    if (status == WEIR_OK && before && is_newest && definition_has_old_rules(p->old)) {
+        status = compare_rules(p, before, out, error);
     }
-    if (p->old->sql.size > 0 && !p->old->reads_keys && body->reads_keys && !p->starts_over &&
-        plan->topic_input.line != 0 && reads_create_time(plan)) {
-        sql_error_add(
-            &out->warnings, plan->topic_input, NULL,
-            "warning: from this version on, the time of a topic's records is their create time");
-    }
+    plan_free(before);
     set_consents(p, out, body);
     return status;
-}
-
-enum weir_status definition_create_slots(struct weir_client *client, uint32_t timeout_ms,
-                                         struct weir_error *error)
-{
-    enum weir_status status =
-        call_create(client, DEFINITION_STREAM, DEFINITION_SLOTS, 8760, timeout_ms, error);
-    return status == WEIR_DENIED ? WEIR_OK : status;
 }

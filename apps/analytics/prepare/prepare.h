@@ -4,25 +4,22 @@
 
 #include <weir/weir.h>
 
-#include "apps/analytics/definition/definition.h"
+#include "apps/analytics/definition/given.h"
 #include "lib/sql/plan/diff.h"
 
 struct preparation {
     struct weir_client *client;
     uint32_t timeout_ms;
-    struct plan *plan;                 /* of the new body's SQL; it has not run */
+    struct plan *plan; /* of the new body's SQL: see definition_next_given(); it has not run */
     const struct definition_body *old; /* that it replaces; without SQL, it is none */
     const char *name;
     bool starts_over;
-    bool accepts_loss; /* else the old rules stay if only they keep the state */
+    bool accepts_loss;
     bool rejects_loss; /* the caller stores no update that loses state; workers then wait too */
     bool accepts_repeats;
     uint32_t version; /* that the definition will have */
     int64_t now_ms;   /* the cluster's time */
-    bool is_upgrade;  /* the user asks for the newest rules */
-    bool
-        may_read_keys; /* definition_prepare() sets it: the workers know definition_body.reads_keys */
-    uint32_t worker_rules; /* callers leave it 0: definition_prepare() fetches it */
+    bool is_upgrade;  /* the SQL is the stored one, and only its rules change */
 };
 
 enum fate { FATE_KEPT, FATE_REBUILT, FATE_LOST };
@@ -54,11 +51,16 @@ struct forecast {
     uint32_t spared;         /* likewise */
     bool has_errors;         /* the old version has reported some */
     bool needs_old_version;  /* it may have to recover or drain */
-    const char *old_rules;   /* why it does not get the newest rules; NULL: it does */
-    bool
-        lacks_correction; /* it keeps the rules of 1.0, although newer ones correct one of its calls */
+    bool needs_snapshots; /* the old version does: its state cannot be read again from the input */
+    bool drains;          /* the old version's windows are closed early */
+    /* Only if the old version has old rules: */
+    bool changes_results;       /* the newest may */
+    const char *obstacle;       /* why they need the owner's consent; NULL: they do not */
     struct sql_errors warnings; /* of rows that may be repeated */
 };
+
+/* For planning the text that will replace that of `old`, under the newest rules. Pure. */
+struct plan_given definition_next_given(const struct definition_body *old);
 
 /* Completes a body that has its SQL, its tables and where it starts; new texts are in the plan's
  * arena.
@@ -95,10 +97,6 @@ struct diff_side definition_diff_side(const struct definition_body *body, struct
 bool definition_find_keys(const struct definition_body *body, struct plan *plan, uint64_t hours,
                           uint64_t out_keys[PLAN_INPUTS_MAX], int64_t *out_reach_ms);
 
-/* The newest rules that all workers run. This release's, if the caller can see no worker. */
-enum weir_status fetch_worker_rules(const struct preparation *p, uint32_t *out,
-                                    struct weir_error *error);
-
 struct input_times {
     int64_t created_ms; /* of the oldest stream */
     int64_t
@@ -108,7 +106,3 @@ struct input_times {
 /* Of the inputs of p->plan, which p->old has read. UNAVAILABLE: as for forecast_loss(). */
 enum weir_status forecast_input_times(const struct preparation *p, struct input_times *out,
                                       struct weir_error *error);
-
-/* Creates the stream whose leases workers take, unless it exists or the caller may not. */
-enum weir_status definition_create_slots(struct weir_client *client, uint32_t timeout_ms,
-                                         struct weir_error *error);

@@ -97,7 +97,11 @@ void request_compile(struct request *request)
                        bytes_of_string("The worker cannot read the application."));
         return;
     }
-    struct plan *plan = plan_new(sql, NULL, &errors);
+    /* A start, or a change of the configuration alone, must work during an upgrade too. */
+    const bool keeps_text = old.sql.size > 0 && bytes_equal(sql, old.sql);
+    const struct plan_given given =
+        keeps_text ? definition_given(&old) : definition_next_given(&old);
+    struct plan *plan = plan_new(sql, &given, &errors);
     if (plan != NULL) {
         prepare(request, &old, plan);
     } else {

@@ -217,19 +217,19 @@ static void code_status(struct codec *c, struct task_status *status)
     uint64_t both = code_number(
         c, (uint64_t)status->defers_errors << 63 | (uint64_t)status->has_left_out << 62 |
                (uint64_t)status->ahead_version << 38 | (uint64_t)status->interruptions << 35 |
-               (uint64_t)status->lacks_correction << 34 | (uint64_t)status->may_repeat << 33 |
-               (uint64_t)status->is_advice << 32 | status->millicores);
+               (uint64_t)status->may_repeat << 33 | (uint64_t)status->is_advice << 32 |
+               status->millicores);
     status->millicores = (uint32_t)both;
     CODE(c, status->has_gap);
     CODE(c, status->is_stuck);
     code_trouble_and_counts(c, status);
-    status->lacks_correction = both >> 34 & 1;
+    /* Releases up to 1.3 use bit 34. */
     status->ahead_version = (uint32_t)(both << 2 >> 40);
     status->has_left_out = both >> 62 & 1;
     status->defers_errors = both >> 63;
     status->interruptions = both >> 35 & 7;
     status->may_repeat = both >> 33 & 1;
-    status->is_advice = (both >> 32 & 1) || trouble_of_1_0_is_advice(status->trouble);
+    status->is_advice = both >> 32 & 1;
 }
 
 static void code_worker(struct codec *c, struct scheduled_worker *worker)

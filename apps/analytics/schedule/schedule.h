@@ -166,10 +166,9 @@ struct task_status {
     int64_t start_ms;  /* a writer needs the exchange from this time on; 0: unknown */
     uint64_t records, errors, put, spilled_bytes;
     uint32_t millicores;
-    bool has_gap;          /* the exchange lacks rows that it needs, or the fallback a snapshot */
-    bool is_stuck;         /* its trouble will not pass by itself */
-    bool is_advice;        /* as in definition_report */
-    bool lacks_correction; /* likewise */
+    bool has_gap;   /* the exchange lacks rows that it needs, or the fallback a snapshot */
+    bool is_stuck;  /* its trouble will not pass by itself */
+    bool is_advice; /* as in definition_report */
     /* An update may have repeated records or lost errors. It passes to later leases and layouts, until a
      * task has reported it. No entry's effect depends on it, since release 1.0 lacks it. */
     bool may_repeat;

@@ -236,7 +236,6 @@ bool app_report(const struct schedule *schedule, const struct scheduled_app *app
         out->records += task->stage == STAGE_COMPUTE ? 0 : status->records;
         out->errors += status->errors;
         out->put += status->put;
-        out->lacks_correction |= status->lacks_correction;
         out->time_ms = status->time_ms > 0 ? load.writers.time_ms : out->time_ms;
         if (status->trouble[0] != '\0' && !report_is_blocked(out)) {
             out->is_advice = status->is_advice;

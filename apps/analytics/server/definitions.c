@@ -18,21 +18,38 @@ static bool report_unsaved(const struct server *server, const struct scheduled_a
     return wanted && wanted->is_paused && app_is_unsaved(app);
 }
 
-/* With the server's lock. Other workers than the coordinator report only where they have met gaps,
- * but in full, since releases up to 1.1 take the status from the newest report. */
-static void write_reports(struct server *server)
+/* False: it has nothing to say of its tasks. Other workers than the coordinator report only where they have met
+ * gaps. */
+static bool report_tasks(const struct server *server, uint64_t id, struct definition_report *out)
 {
     const struct schedule *schedule = &server->log.schedule;
-    for (size_t i = 0; i < schedule->app_count; i++) {
-        const struct scheduled_app *app = &schedule->apps[i];
+    const struct scheduled_app *app = schedule_app(schedule, id);
+    if (!app || (server->term == 0 && app->gaps.count == 0) ||
+        !(app_report(schedule, app, &server->scaling, out) || report_unsaved(server, app, out))) {
+        *out = (struct definition_report){.is_for_gaps = true};
+        return false;
+    }
+    out->is_for_gaps = server->term == 0;
+    out->gaps = app->gaps.count;
+    out->gap_ms = out->gaps > 0 ? clock_steady_ms() - app->gaps.at_ms + 1 : 0;
+    return true;
+}
+
+/* With the server's lock. */
+static void write_reports(struct server *server)
+{
+    for (size_t i = 0; i < server->wanted.count; i++) {
+        const struct wanted_app *app = &server->wanted.list[i];
+        const struct app_verdict *known = server->term != 0 ? corrections_find(server, app) : NULL;
         struct definition_report report;
         struct json text = {.compact = true};
-        if ((server->term != 0 || app->gaps.count > 0) &&
-            (app_report(schedule, app, &server->scaling, &report) ||
-             report_unsaved(server, app, &report))) {
-            report.is_for_gaps = server->term == 0;
-            report.gaps = app->gaps.count;
-            report.gap_ms = report.gaps > 0 ? clock_steady_ms() - app->gaps.at_ms + 1 : 0;
+        const bool has_tasks = report_tasks(server, app->id, &report);
+        if (known && known->verdict != VERDICT_UNKNOWN) {
+            report.judged = known->version;
+            report.verdict = known->verdict;
+            memcpy(report.obstacle, known->obstacle, sizeof(report.obstacle));
+        }
+        if (has_tasks || report.judged != 0) {
             definition_report_write(&report, &text);
             if (!text.failed) {
                 worker_report(&server->watch, app->id, buf_bytes(&text.out));

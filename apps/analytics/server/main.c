@@ -10,6 +10,7 @@
 #include "lib/sql/scratch/scratch.h"
 
 enum { DEFINITIONS_PAUSE_MS = 400, RENEWAL_PAUSE_MS = 1000, PROBE_PAGES = 128 };
+enum { CORRECTIONS_PAUSE_MS = 500 };
 enum { LOG_MIN = 16 * 1024, LOG_MAX = 256 * 1024 * 1024 };
 
 struct analyst_config {
@@ -113,7 +114,6 @@ static void init_server(struct server *server, struct worker_process *process,
     server->outbox.author = self->id;
     init_shares(server, config);
     definitions_init(server);
-    slots_init(server);
     (void)pthread_mutex_init(&server->lock, NULL);
     (void)pthread_cond_init(&server->wake, NULL);
 }
@@ -133,6 +133,9 @@ static enum status start(void *context, struct worker_process *process, const vo
         worker_repeat(process, DEFINITIONS_PAUSE_MS, definitions_poll, server, error);
     status = status == STATUS_OK
                  ? worker_repeat(process, RETRIES_PAUSE_MS, retries_poll, server, error)
+                 : status;
+    status = status == STATUS_OK
+                 ? worker_repeat(process, CORRECTIONS_PAUSE_MS, corrections_tend, server, error)
                  : status;
     status = status == STATUS_OK ? worker_serve(process, &server->requests, error) : status;
     return status == STATUS_OK

@@ -86,15 +86,6 @@ bool run_find_input_times(struct run *run, struct input_times *out)
     return forecast_input_times(&p, out, &run->doubt) == WEIR_OK || run_fail_in_doubt(run);
 }
 
-/* Those of release 1.1 and earlier, whose newest rules are 4, rebuild the state of keys that move. */
-static bool workers_can_split(const struct run *run)
-{
-    const struct preparation p = run_preparation(run);
-    uint32_t rules = 0;
-    return fetch_worker_rules(&p, &rules, &(struct weir_error){0}) == WEIR_OK &&
-           rules >= SQL_RULES_5;
-}
-
 struct profile profile_pin(const struct run *run, bool may_scale)
 {
     const struct scheduled_app *app = &run->runner->view.app;
@@ -105,15 +96,8 @@ struct profile profile_pin(const struct run *run, bool may_scale)
     } else if (profile.division != DIVISION_BY_KEY) {
         return profile;
     }
-    if (plan_joins_table(run->text.plan)) { /* their coordinator would move it without any check */
-        profile.reach_ms = TIME_NEVER;
-        if (app->limit_ms != 0 && profile.parallelism.compute != layout->writers &&
-            !workers_can_split(run)) {
-            profile.division = DIVISION_BY_KEY;
-            profile.parallelism = (struct parallelism){layout_tasks(layout), layout->writers};
-        }
-    } else if ((app->profile.reach_ms == TIME_NEVER && app->profile.text_sum == profile.text_sum) ||
-               (may_scale && workers_can_split(run))) {
+    if (plan_joins_table(run->text.plan) || may_scale ||
+        (app->profile.reach_ms == TIME_NEVER && app->profile.text_sum == profile.text_sum)) {
         profile.reach_ms = TIME_NEVER;
     }
     return profile;

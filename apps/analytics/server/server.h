@@ -2,12 +2,13 @@
  *
  *     keeper.c       follows the schedule: starts and stops tasks, reports, coordinates   one thread
  *     definitions.c  fetches the definitions, and sends reports                           one thread
- *     slots.c        shares positions with workers of 557dabd                             the same
+ *     slots_import.c imports the positions of workers of 0.2.0                            the same
+ *     corrections.c  the coordinator gives stored applications the newest rules          one thread
  *     streams.c      the coordinator creates and deletes internal streams                 one thread
  *     tasks.c        one task at work (run.h)                                             a thread each
  *
  * The keeper does not wait for controllers, so leases outlast an election.
- * Locks are taken in this order: a slot's, the server's, a task's. */
+ * Locks are taken in this order: the server's, a task's. */
 #pragma once
 
 #include <stdatomic.h>
@@ -27,12 +28,31 @@ enum resource { RESOURCE_MEMORY, RESOURCE_SCRATCH, RESOURCES };
 
 struct server;
 
-struct slot {
-    pthread_mutex_t lock;
-    struct weir_lease *lease; /* NULL: it is somebody else's */
-    bool is_ready;            /* its first record was seen: a note can be stored */
-    uint8_t note[POSITIONS_MAX * POSITION_BYTES];
-    size_t note_size;
+/* Of slots_import.c. */
+struct slots {
+    struct weir_consumer *consumer; /* only while it imports */
+    bool are_deleted;
+    /* The notes that it has read; under the server's lock: */
+    struct position positions[DEFINITION_SLOTS * POSITIONS_MAX];
+    size_t count;
+    uint32_t adopted; /* bits */
+};
+
+/* What the newest rules mean for one version of an application. */
+struct app_verdict {
+    uint64_t id;
+    uint32_t version;
+    char name[132];
+    bool is_paused;
+    enum rules_verdict verdict;
+    char obstacle[DEFINITION_TROUBLE_BYTES];
+    uint64_t
+        due_ms; /* when it is judged again, by the steady clock; UINT64_MAX: it has those rules */
+};
+
+struct app_verdicts {
+    struct app_verdict *list; /* by id */
+    size_t count;
 };
 
 /* What a task sees of the schedule. */
@@ -98,10 +118,9 @@ struct server {
     struct shares shares[RESOURCES];
     struct turnstile heavy_rows;
 
-    /* Of slots.c: */
-    struct weir_consumer *consumer;
-    struct slot slots[DEFINITION_SLOTS];
-    uint64_t slots_checked_ms, notes_stored_ms;
+    struct slots slots;
+    atomic_bool
+        is_upgraded; /* the cluster's upgrade is finished; only a coordinator finds that out */
 
     pthread_mutex_t lock; /* of the rest */
     pthread_cond_t wake;
@@ -109,6 +128,7 @@ struct server {
     struct schedule_log log;
     struct entries outbox; /* for the keeper's next record; it may get lost */
     struct wanted_apps wanted;
+    struct app_verdicts verdicts;
     uint64_t term;        /* differs each time that this worker is the coordinator; 0: it is not */
     uint64_t wanted_term; /* in which `wanted` was fetched */
 };
@@ -135,8 +155,13 @@ void tables_renew_if_due(void *context);
 /* streams.c: until the worker stops */
 void *streams_run(void *server);
 
-/* slots.c */
-void slots_init(struct server *server);
+/* corrections.c */
+void corrections_tend(void *context); /* a step for worker_repeat(), with the server */
+/* With the server's lock. NULL: this version has none. */
+const struct app_verdict *corrections_find(const struct server *server,
+                                           const struct wanted_app *app);
+
+/* slots_import.c */
 void slots_tend(struct server *server); /* blocks; twice a second, once the schedule was read */
 void slots_close(struct server *server);
 

@@ -101,9 +101,6 @@ static void publish_counts(struct run *run)
     status->records = run->counts.records;
     status->errors = run->counts.errors;
     status->put = run->counts.put;
-    status->lacks_correction =
-        (run->text.plan->lacks_correction || plan_has_missed_keys(run->text.plan)) &&
-        !phase_runs_old(run_phase(run));
     status->spilled_bytes = run->counts.spilled_bytes;
     status->time_ms = run->counts.time_ms > 1 ? run->counts.time_ms : status->time_ms;
 }

@@ -6,8 +6,7 @@
 
 static uint32_t sum_of(const struct definition_body *body)
 {
-    uint32_t sum = crc32c(body->revision + (body->reads_keys ? REVISION_KEYS_STEP : 0),
-                          body->sql.data, body->sql.size);
+    uint32_t sum = crc32c(definition_revision(body), body->sql.data, body->sql.size);
     for (size_t i = 0; i < body->table_count; i++) {
         sum = crc32c(sum + body->stored[i].checksum, body->tables[i].data, body->tables[i].size);
     }
@@ -26,10 +25,10 @@ enum weir_status text_fetch(struct app_text *text, struct weir_client *client, c
         return status;
     }
     if (status == WEIR_OK && text->body.revision <= DEFINITION_REVISION) {
-        text->given.rules = definition_rules(&text->body);
-        text->given.is_lenient = text->body.revision == 0;
-        text->given.is_of_1_2 = !text->body.reads_keys;
-        text->given.is_stored = true;
+        struct plan_given given = definition_given(&text->body);
+        given.may_take = text->given.may_take;
+        given.context = text->given.context;
+        text->given = given;
         text->plan = plan_new(text->body.sql, &text->given, &wrong);
     }
     if (!text->plan) {
@@ -38,7 +37,6 @@ enum weir_status text_fetch(struct app_text *text, struct weir_client *client, c
                        wrong.count ? wrong.list[0].text : "the definition cannot be read");
         return error->status = WEIR_INVALID;
     }
-    plan_keep_text_keys(text->plan, !text->body.reads_keys);
     if (!definition_check_streams(&text->body, text->plan, &stream)) {
         (void)snprintf(error->text, sizeof(error->text),
                        "its definition does not declare the stream %.*s", NAME_ARGUMENTS(stream));

@@ -1,6 +1,6 @@
 #include "apps/analytics/stated/stated.h"
 
-#include "apps/analytics/definition/definition.h"
+#include "apps/analytics/definition/given.h"
 #include "base/cleanup.h"
 #include "lib/record/change.h"
 #include "lib/record/column_text.h"
@@ -120,10 +120,7 @@ static void state_outputs(struct statements *s, const struct weir_definition *ro
          memmem(body.writes.data, body.writes.size, stream.data, stream.size) == NULL)) {
         return;
     }
-    const struct plan_given given = {.is_lenient = true,
-                                     .is_stored = true,
-                                     .is_of_1_2 = !body.reads_keys,
-                                     .rules = definition_rules(&body)};
+    const struct plan_given given = definition_given(&body);
     struct plan *plan = plan_new(body.sql, &given, &(struct sql_errors){0});
     for (size_t i = 0; plan != NULL && i < plan->output_count; i++) {
         const struct plan_output *output = &plan->outputs[i];

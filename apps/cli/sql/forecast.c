@@ -7,17 +7,10 @@
 static const char *const fates[] =
     {[FATE_KEPT] = "kept", [FATE_REBUILT] = "rebuilt", [FATE_LOST] = "lost"};
 
-void forecast_warn(const struct program *program, const struct sql_source *source,
-                   const struct forecast *forecast)
+void forecast_warn(const struct sql_source *source, const struct forecast *forecast)
 {
     if (forecast->warnings.count > 0) {
         (void)sql_report(source->path, source->code, &forecast->warnings);
-    }
-    if (forecast->old_rules) {
-        (void)fprintf(
-            stderr,
-            "%s: warning: the application runs under the SQL rules of release 0.3.0, because %s\n",
-            program->name, forecast->old_rules);
     }
 }
 
@@ -77,7 +70,7 @@ int forecast_print(struct program *program, const char *name, uint32_t version, 
     json_string(&json, "name", name);
     json_number(&json, "version", version);
     json_bool(&json, "dry_run", is_dry_run);
-    json_bool(&json, "old_rules", forecast->old_rules != NULL);
+    json_bool(&json, "old_rules", false); /* an update always gives the newest */
     write_fates(forecast, FATE_KEPT, &json);
     write_fates(forecast, FATE_REBUILT, &json);
     write_fates(forecast, FATE_LOST, &json);

@@ -4,8 +4,7 @@
 #include "apps/analytics/prepare/prepare.h"
 #include "apps/cli/sql/sql.h"
 
-void forecast_warn(const struct program *program, const struct sql_source *source,
-                   const struct forecast *forecast);
+void forecast_warn(const struct sql_source *source, const struct forecast *forecast);
 /* Of an update that would lose state. */
 int forecast_refuse(struct program *program, const struct forecast *forecast);
 /* Prints nothing without --json or --dry-run. */

@@ -154,7 +154,8 @@ static int make_body(struct program *program, const struct sql_source *source,
                      const struct definition_body *old, struct draft *draft)
 {
     AUTO(table_files_release) struct table_files tables = {0};
-    struct plan *plan = draft->plan = sql_plan(source->path, source->code, NULL);
+    const struct plan_given given = definition_next_given(old);
+    struct plan *plan = draft->plan = sql_plan(source->path, source->code, &given);
     if (!plan) {
         return EXIT_CODE_FAILED;
     }
@@ -190,12 +191,9 @@ static int make_body(struct program *program, const struct sql_source *source,
         definition_prepare(&preparation, &body, &draft->forecast, &error) != WEIR_OK) {
         exit_code = program_error(program, &error);
     }
-    forecast_warn(program, source, &draft->forecast);
+    forecast_warn(source, &draft->forecast);
     if (exit_code != EXIT_CODE_OK || draft->is_dry_run) {
         return exit_code;
-    }
-    if (draft->is_upgrade && (draft->forecast.old_rules || draft->forecast.lacks_correction)) {
-        return program_fail(program, WEIR_IN_USE, "'%s' was not upgraded", draft->name);
     }
     if (forecast_check(&preparation, &draft->forecast, &error) != WEIR_OK) {
         return program_error(program, &error);
@@ -266,7 +264,6 @@ static int check_name(struct program *program, const char *name)
 int sql_create(struct program *program, const char *name, const struct sql_source *source)
 {
     AUTO(draft_release) struct draft draft = {.name = name, .version = 1};
-    struct weir_error error = {0};
     struct definition_body fresh = {.begin = 1, .api = source->api};
     int exit_code = set_start(program, &fresh);
     exit_code = exit_code == EXIT_CODE_OK ? set_tasks(program, &fresh) : exit_code;
@@ -274,9 +271,6 @@ int sql_create(struct program *program, const char *name, const struct sql_sourc
     exit_code = exit_code == EXIT_CODE_OK ? make_body(program, source, &fresh, &draft) : exit_code;
     if (exit_code != EXIT_CODE_OK) {
         return exit_code;
-    }
-    if (definition_create_slots(program->client, program->timeout_ms, &error) != WEIR_OK) {
-        return program_error(program, &error);
     }
     const struct weir_define_options create = {.what = WEIR_DEFINE_CREATE,
                                                .definition = {.kind = DEFINITION_KIND,

@@ -2,6 +2,7 @@
  * themselves, without its outputs. That costs the workers nothing, and works for a stopped application. */
 #include <strings.h>
 
+#include "apps/analytics/definition/given.h"
 #include "apps/analytics/tables/tables.h"
 #include "apps/cli/sql/sql.h"
 
@@ -46,17 +47,13 @@ static const struct plan_stream *find_stream(const struct plan *plan, const char
 static struct plan *plan_selecting(const char *name, const struct definition_body *body,
                                    const char *stream, struct arena *arena)
 {
-    const struct plan_given given = {.is_lenient = body->revision == 0,
-                                     .is_stored = true,
-                                     .is_of_1_2 = !body->reads_keys,
-                                     .rules = definition_rules(body)};
+    const struct plan_given given = definition_given(body);
     struct sql_errors errors = {0};
     struct plan *plan = plan_new(body->sql, &given, &errors);
     const struct plan_stream *found = plan != NULL ? find_stream(plan, stream) : NULL;
     if (found != NULL && found->deletion != 0 && found->outputs != NULL) {
         plan->select = (size_t)(found - plan->streams); /* a SELECT would hide the deletions */
         plan->output_count = 0;
-        plan_keep_text_keys(plan, !body->reads_keys);
         plan->registry.name = body->registry;
         return plan;
     }
@@ -71,7 +68,6 @@ static struct plan *plan_selecting(const char *name, const struct definition_bod
         (void)sql_report(name, code, &errors);
     } else {
         plan->output_count = 0;
-        plan_keep_text_keys(plan, !body->reads_keys);
         plan->registry.name = body->registry;
     }
     return plan;

@@ -71,7 +71,7 @@ static void print_tasks(const struct application_status *status, struct parallel
     }
     if (status->has_old_rules) {
         (void)printf(
-            "-- it has the SQL rules of an earlier release, under which some results are wrong\n"
+            "-- it has the SQL rules of an earlier release, under which some results may be wrong\n"
             "-- to correct that: weirctl sql upgrade %s\n",
             status->name);
     }
@@ -94,18 +94,6 @@ static void print_tasks(const struct application_status *status, struct parallel
     }
 }
 
-/* No worker reports that for a stopped application. */
-static bool body_lacks_correction(const struct definition_body *body)
-{
-    const struct plan_given given = {
-        .is_stored = true, .is_of_1_2 = !body->reads_keys, .rules = definition_rules(body)};
-    struct plan *plan =
-        given.rules >= SQL_RULES_2 ? plan_new(body->sql, &given, &(struct sql_errors){0}) : NULL;
-    bool lacks = plan && plan->lacks_correction;
-    plan_free(plan);
-    return lacks;
-}
-
 int run_sql_describe(struct program *program, const char *const *words)
 {
     AUTO(arena_release) struct arena arena = {0};
@@ -116,7 +104,6 @@ int run_sql_describe(struct program *program, const char *const *words)
     if (exit_code == EXIT_CODE_OK) {
         struct application_status view;
         application_status(list, &list->definitions[0], clock_unix_ms(), &view);
-        view.has_old_rules |= body_lacks_correction(&body);
         applications_add_counts(program, program->timeout_ms, list, &view);
         if (program->json) {
             application_status_write(&view, &json);

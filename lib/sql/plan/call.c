@@ -44,7 +44,7 @@ struct expression *call_refuse(struct call *call, const char *hint, const char *
 
 bool call_is_corrected(const struct call *call)
 {
-    return plan_corrects(call->binder->planner->plan, call->node->place);
+    return plan_corrects(call->binder->planner->plan);
 }
 
 /* All arguments; false: one had an error. */

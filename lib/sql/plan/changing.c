@@ -282,15 +282,6 @@ void plan_keep_text_keys(struct plan *plan, bool keeps)
     }
 }
 
-bool plan_has_missed_keys(const struct plan *plan)
-{
-    bool has_missed = false;
-    for (size_t i = 0; i < plan->input_count; i++) {
-        has_missed |= record_reader_has_missed_keys(plan->inputs[i].reader);
-    }
-    return has_missed;
-}
-
 static bool find_key(struct planner *planner, const struct statement *table, struct relation *rows)
 {
     const struct nodes *names = &table->names;

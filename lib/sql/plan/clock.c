@@ -29,11 +29,10 @@ static struct expression *time_now(struct binder *binder, const struct node *nod
     if (rows->own_time && planner->is_standard && !binder->grouping && !binder->is_probe) {
         const struct node *arrival = arrival_of(planner, node->place, rows);
         if (arrival) {
-            planner->plan->clock = node->place;
             return bind_node(binder, arrival);
         }
         if (!rows->at_window_ends) {
-            planner->attempt->reads_clock = true;
+            planner->plan->lacks_correction |= planner->plan->rules < SQL_RULES_5;
             plan_warn(planner->plan, node->place,
                       "declare a column in the input, arrived AS PROCTIME(), and use that",
                       "here the current time is the row's event time, not the time of its arrival");

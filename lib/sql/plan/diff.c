@@ -395,8 +395,8 @@ static void find_restatements(const struct traced *t)
  * table's own records, see op_diff.joined_inputs. */
 static bool passes_on_table(const struct traced *t, const struct op_diff *own)
 {
-    return t->side == &t->diff->before && !t->diff->forbids_heirs &&
-           (own->op->held || own->op->table) && op_diff_continues(own);
+    return t->side == &t->diff->before && (own->op->held || own->op->table) &&
+           op_diff_continues(own);
 }
 
 static void pass_reach(struct op *reader, unsigned side, void *context)
@@ -482,7 +482,7 @@ bool plan_diff(struct plan_diff *diff, bool may_keep)
             break;
         }
     }
-    if (may_keep && !diff->forbids_heirs) {
+    if (may_keep) {
         plan_diff_find_heirs(diff);
     }
     const size_t carried = may_keep ? plan_diff_carry(diff) : 0;

@@ -50,8 +50,7 @@ struct diff_side {
 /* Zeroed, with the plans and their tables set. Release `arena`. */
 struct plan_diff {
     struct diff_side before, after;
-    bool forbids_heirs; /* workers of 1.0 will run the update */
-    bool lacks_input;   /* the caller's: a rebuild may lack records that kept state has */
+    bool lacks_input; /* the caller's: a rebuild may lack records that kept state has */
     bool
         must_rebuild[PLAN_OPERATORS_MAX]; /* by op.number in the new plan: these count as changed */
     struct arena arena;

@@ -137,15 +137,13 @@ enum correction {
     CORRECTIONS_ALL = 15
 };
 
-/* One attempt to plan a text. The planner sets all but the first two fields. */
+/* The planner sets all but the first two fields. Only old_rules.c makes several attempts, and reads them. */
 struct plan_attempt {
     enum sql_rules rules;
     unsigned omitted, needed; /* corrections */
-    struct place days;        /* of a difference of dates that counts days; line 0: none */
-    bool counts_seconds;      /* with `days`: script.counts_seconds */
+    bool has_days;            /* a difference of dates counts days */
+    bool counts_seconds;      /* with `has_days`: script.counts_seconds */
     bool adds_days;           /* it has a date plus a number */
-    bool wants_newer;         /* SQL_RULES_4 would correct its result */
-    bool reads_clock;         /* in rows that do not have their time of arrival */
     bool is_aborted;          /* by a budget or the cluster, so the text may be valid */
 };
 
@@ -184,17 +182,16 @@ struct planner {
     struct demand demand;
     enum table_use table_use;
 
-    struct { /* ROWs of one field that UNNEST has given whole, unlike SQL_RULES_4 */
-        bool shapes[SQL_SHAPES_MAX];
-        bool exist, are_accessed;
-    } whole_rows;
+    bool whole_rows[SQL_SHAPES_MAX]; /* of one field, that UNNEST has given whole: old rules */
 };
 
 /* As plan_new(). */
 struct plan *plan_try(struct plan_attempt *attempt, struct bytes code,
                       const struct plan_given *given, struct sql_errors *errors);
-/* False: the text is only valid without this correction, and a warning was added. */
-bool correction_applies(struct planner *planner, enum correction which, struct place place);
+struct plan *plan_under_old_rules(struct bytes code, const struct plan_given *given,
+                                  struct sql_errors *errors);
+/* False: a stored text runs without it. */
+bool correction_applies(struct planner *planner, enum correction which);
 
 struct binder {
     struct planner *planner;
@@ -457,6 +454,8 @@ bool plan_window_source(struct planner *planner, const struct source *source,
 /* ---- statements ---- */
 
 /* Applies OR REPLACE and DROP. */
+/* Leaves no SELECT with DIALECT_EITHER, unless the rules are old. */
+void statements_choose_dialects(const struct planner *planner, struct script *script);
 struct statement *statements_settle(struct planner *planner, struct statement *all);
 /* Turns each CREATE TABLE into an input, a reference table, or a stream and its output. */
 void resolve_connectors(struct planner *planner, struct statement *statements);

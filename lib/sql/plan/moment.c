@@ -116,7 +116,7 @@ static bool takes_interval(const struct node *node)
     return takes;
 }
 
-/* Release 1.0 always gave the interval, which counts seconds. Texts that rely on that keep it. */
+/* Release 1.0 always gave the interval, which counts seconds. */
 struct expression *call_days(struct call *call, struct expression *interval)
 {
     const struct binder *binder = call->binder;
@@ -124,11 +124,14 @@ struct expression *call_days(struct call *call, struct expression *interval)
         takes_interval(binder->caller)) {
         return interval;
     }
-    if (!call_is_corrected(call) ||
-        !correction_applies(binder->planner, CORRECTION_DAYS, call->node->place)) {
+    if (!call_is_corrected(call) || !correction_applies(binder->planner, CORRECTION_DAYS)) {
+        if (binder->planner->script->scales_seconds) {
+            binder->planner->plan->relies_on_old_rules =
+                "its SQL may take a difference of dates for seconds, which would then count days";
+        }
         return interval;
     }
-    binder->planner->attempt->days = call->node->place;
+    binder->planner->attempt->has_days = true;
     binder->planner->attempt->counts_seconds = binder->planner->script->counts_seconds;
     struct type whole = type_of(TYPE_BIGINT);
     interval->type = whole; /* milliseconds */

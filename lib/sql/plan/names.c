@@ -31,14 +31,10 @@ void plan_error(struct planner *planner, struct place place, const char *hint, c
     (void)add_once(planner->errors, place, hint, text);
 }
 
-bool plan_corrects(struct plan *plan, struct place place)
+bool plan_corrects(struct plan *plan)
 {
-    if (plan->rules < SQL_RULES_3) {
-        plan->lacks_correction = true;
-        return false;
-    }
-    plan->corrected = place;
-    return true;
+    plan->lacks_correction |= plan->rules < SQL_RULES_3;
+    return plan->rules >= SQL_RULES_3;
 }
 
 void plan_warn(struct plan *plan, struct place place, const char *hint, const char *format, ...)
@@ -404,7 +400,7 @@ bool node_same(const struct binder *binder, const struct node *a, const struct n
         return a->type.scale == b->type.scale && cell_compare(a->type, a->value, b->value) == 0 &&
                (bytes_equal(a->letter_cases, b->letter_cases) ||
                 binder->planner->plan->rules < SQL_RULES_3 ||
-                !correction_applies(binder->planner, CORRECTION_NAME_CASES, b->place));
+                !correction_applies(binder->planner, CORRECTION_NAME_CASES));
     }
     if (!bytes_equal(a->name, b->name) || !same_window(binder, a->over, b->over)) {
         return false;

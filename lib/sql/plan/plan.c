@@ -516,16 +516,19 @@ struct plan *plan_try(struct plan_attempt *attempt, struct bytes code,
     plan->rules = attempt->rules;
     plan->flow.rules = plan->rules;
     plan->select = SIZE_MAX;
+    plan->keeps_standard = given && given->keeps_standard;
     plan->streams = plan_take(&planner, PLAN_STREAMS_MAX * sizeof(struct plan_stream));
     plan->inputs = plan_take(&planner, PLAN_INPUTS_MAX * sizeof(struct plan_input));
     plan->outputs = plan_take(&planner, PLAN_INPUTS_MAX * sizeof(struct plan_output));
     plan->tables = plan_take(&planner, PLAN_INPUTS_MAX * sizeof(struct plan_table));
     plan->operators = plan_take(&planner, PLAN_OPERATORS_MAX * sizeof(struct op *));
     planner.inputs = plan_take(&planner, PLAN_INPUTS_MAX * sizeof(struct input_rows));
-    planner.script =
+    struct script *script =
         !planner.failed && kept.data ? sql_parse(kept, plan->rules, &plan->arena, errors) : NULL;
+    planner.script = script;
     planner.failed |= !planner.script;
     if (planner.script) {
+        statements_choose_dialects(&planner, script);
         struct statement *statements = statements_settle(&planner, planner.script->statements);
         planner.statements = statements;
         plan->shapes = planner.script->shapes;
@@ -535,21 +538,25 @@ struct plan *plan_try(struct plan_attempt *attempt, struct bytes code,
     if (!planner.failed && errors->count == 0) {
         build(&planner);
     }
-    if (plan->rules == SQL_RULES_3 && plan->keyed_input.line == 0 && plan->corrected.line == 0 &&
-        !plan->uses_topics) {
-        plan->rules = plan->flow.rules = SQL_RULES_USUAL; /* they have changed nothing */
-    }
     if (!plan_spend(&planner, 0)) {
         errors->count = 0; /* they may only follow from that */
         (void)plan_has_budget(&planner);
     }
     attempt->is_aborted |= plan->arena.failed;
-    attempt->wants_newer = planner.whole_rows.exist && !planner.whole_rows.are_accessed;
     if (planner.failed || plan->arena.failed || errors->count > 0) {
         plan_free(plan);
         return NULL;
     }
+    plan_keep_text_keys(plan, given && given->is_of_1_2);
     return plan;
+}
+
+struct plan *plan_new(struct bytes code, const struct plan_given *given, struct sql_errors *errors)
+{
+    if (given && given->rules != 0 && given->rules < SQL_RULES_9) {
+        return plan_under_old_rules(code, given, errors);
+    }
+    return plan_try(&(struct plan_attempt){.rules = SQL_RULES_NEWEST}, code, given, errors);
 }
 
 void plan_free(struct plan *plan)

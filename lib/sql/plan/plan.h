@@ -90,16 +90,15 @@ struct plan_table {
 struct plan {
     struct arena arena;
     enum sql_rules rules;
-    struct place single_field;       /* under SQL_RULES_4: a name whose meaning they have changed */
     struct place keyed_input;        /* one with a PRIMARY KEY; line 0: there is none */
-    struct place corrected;          /* likewise, a term whose result SQL_RULES_3 have changed */
-    struct place clock;              /* likewise, a CURRENT_TIMESTAMP that SQL_RULES_5 change */
     struct place topic_input;        /* likewise, an input that is declared as a Kafka topic */
     bool uses_topics;                /* plan_given.is_of_1_2 would change it, or make it invalid */
     bool exceeds_1_2;                /* the latter */
     struct registry_choice registry; /* of all inputs */
+    bool keeps_standard;             /* as it was given */
     bool keeps_text_keys;            /* see plan_keep_text_keys() */
     bool lacks_correction;           /* newer rules would correct its result, or reject it */
+    const char *relies_on_old_rules; /* how newer ones might make it wrong; NULL: they cannot */
     bool has_star;                   /* a SELECT list has * */
     uint64_t steps;                  /* that planning has taken, also in trials */
     const struct json_shape *shapes; /* SQL_SHAPES_MAX of them */
@@ -146,7 +145,9 @@ struct plan_given {
     /* Topics are read as release 1.2 read them: by time of arrival and partition key, and without
      * headers, offsets or schemas. That is always so before SQL_RULES_3. */
     bool is_of_1_2;
-    enum sql_rules rules; /* 0: the usual ones, or newer ones that correct its result */
+    /* A SELECT without STREAM is standard also beside CREATE INPUT, as the application's first was. */
+    bool keeps_standard;
+    enum sql_rules rules; /* of a stored text; 0: the newest */
 };
 
 /* NULL: errors were added, or memory is short (then none was). */
@@ -163,12 +164,9 @@ bool plan_reads_keys(const struct plan *plan);
 bool plan_input_needs_parts(const struct plan *plan, size_t input);
 /* Before it runs: whether it takes those keys as mere text instead, as release 1.2 did. */
 void plan_keep_text_keys(struct plan *plan, bool keeps);
-/* While it runs: whether it has therefore not understood the key of some tombstone. */
-bool plan_has_missed_keys(const struct plan *plan);
 
-/* For the planner, at a term whose result was wrong in release 1.0: whether the plan's rules correct it. If
- * so, the plan keeps them. */
-bool plan_corrects(struct plan *plan, struct place place);
+/* For the planner, at a term whose result was wrong in release 1.0: whether the plan's rules correct it. */
+bool plan_corrects(struct plan *plan);
 
 /* For the planner: adds to the plan's warnings, unless the same place has this one already. The text
  * gets "warning: " in front. `hint` may be NULL. */

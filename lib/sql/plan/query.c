@@ -119,7 +119,7 @@ static void drop_surplus_using(struct query *query)
         struct binder binder = {.planner = query->planner};
         if (is_surplus ||
             !call_is_corrected(&(struct call){.binder = &binder, .node = result->node}) ||
-            !correction_applies(query->planner, CORRECTION_USING, result->node->place)) {
+            !correction_applies(query->planner, CORRECTION_USING)) {
             drop_result(query, i);
         }
     }

@@ -48,7 +48,7 @@ const struct node *query_ordered_node(const struct query *query, const struct no
 
 static bool order_is_corrected(const struct query *query)
 {
-    return plan_corrects(query->planner->plan, query->select->order->value->place);
+    return plan_corrects(query->planner->plan);
 }
 
 /* Whether the results of several windows may have the same value of this time. */

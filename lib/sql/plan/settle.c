@@ -1,4 +1,4 @@
-/* Which statements remain after OR REPLACE, IF NOT EXISTS and DROP. */
+/* Which dialect each statement has, and which remain after OR REPLACE, IF NOT EXISTS and DROP. */
 #include "lib/sql/plan/internal.h"
 
 static bool is_table_like(enum statement_kind kind)
@@ -20,6 +20,23 @@ static bool is_same_thing(const struct statement *a, const struct statement *b)
     /* a stream may go out to several streams of the cluster */
     return kind != STATEMENT_OUTPUT || b->kind == STATEMENT_DROP ||
            bytes_equal(a->target, b->target);
+}
+
+void statements_choose_dialects(const struct planner *planner, struct script *script)
+{
+    bool is_kinesis = false;
+    for (const struct statement *s = script->statements; s; s = s->next) {
+        is_kinesis |= s->kind == STATEMENT_INPUT || s->kind == STATEMENT_PUMP;
+    }
+    /* An INSERT without a pump, and an input with a WATERMARK, are standard. */
+    is_kinesis &= !script->has_standard && !(planner->given && planner->given->keeps_standard);
+    for (struct statement *s = script->statements; s && planner->plan->rules >= SQL_RULES_9;
+         s = s->next) {
+        if (s->kind == STATEMENT_SELECT && s->dialect == DIALECT_EITHER) {
+            s->dialect = is_kinesis ? DIALECT_KINESIS : DIALECT_STANDARD;
+            script->has_standard |= !is_kinesis;
+        }
+    }
 }
 
 struct statement *statements_settle(struct planner *planner, struct statement *all)

@@ -144,7 +144,6 @@ static bool has_watermarks(const struct planner *planner)
     return has;
 }
 
-/* A SELECT that fits both dialects has the meaning of Kinesis Data Analytics if it is valid there. */
 static bool plan_statement(struct planner *planner, const struct statement *s,
                            const struct target *target, struct relation *out)
 {
@@ -154,7 +153,7 @@ static bool plan_statement(struct planner *planner, const struct statement *s,
     planner->line = s->place.line;
     planner->ttl_ms = s->ttl_ms;
     planner->is_standard = s->dialect == DIALECT_STANDARD;
-    if (s->dialect == DIALECT_EITHER) {
+    if (s->dialect == DIALECT_EITHER) { /* old rules: Kinesis's, if the SELECT is valid there */
         planner->is_standard =
             planner->script->has_standard || !try_query(planner, s->select, &ignored);
     }

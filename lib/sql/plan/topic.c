@@ -209,9 +209,9 @@ static const char *types_for_part(const struct connector *c, const struct defini
 }
 
 /* Where release 1.2 accepted the table, it took the time of arrival, and some queries are valid only so. */
-static bool takes_create_time(const struct connector *c, struct place place)
+static bool takes_create_time(const struct connector *c)
 {
-    return c->is_kafka || correction_applies(c->planner, CORRECTION_CREATE_TIME, place);
+    return c->is_kafka || correction_applies(c->planner, CORRECTION_CREATE_TIME);
 }
 
 static void declare_metadata(const struct connector *c, bool is_topic)
@@ -219,7 +219,7 @@ static void declare_metadata(const struct connector *c, bool is_topic)
     for (struct definition *d = c->table->columns; d; d = d->next) {
         if (d->part != PART_VALUE && !d->computed) {
             topic_require(c->planner, d->place);
-        } else if (d->part == PART_CREATE_TIME && is_topic && takes_create_time(c, d->place)) {
+        } else if (d->part == PART_CREATE_TIME && is_topic && takes_create_time(c)) {
             d->computed = NULL;
         }
         const char *types = d->computed ? NULL : types_for_part(c, d);
@@ -276,8 +276,7 @@ static void add_pseudo_columns(const struct connector *c)
         (void)add_hidden_column(c, "ROWPARTITION", PART_PARTITION, TYPE_INTEGER);
         (void)add_hidden_column(c, "ROWOFFSET", PART_OFFSET, TYPE_BIGINT);
     }
-    if (is_ksqldb && script->uses_rowtime && !c->table->event_time.time &&
-        takes_create_time(c, c->table->name_place)) {
+    if (is_ksqldb && script->uses_rowtime && !c->table->event_time.time && takes_create_time(c)) {
         set_implicit_time(c, add_hidden_column(c, "CREATE TIME", PART_CREATE_TIME, TYPE_TIMESTAMP),
                           true);
     }

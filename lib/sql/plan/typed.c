@@ -15,7 +15,10 @@ static const struct json_shape *shape_of(struct call *call)
             "this value has no members or elements");
         return NULL;
     }
-    planner->whole_rows.are_accessed |= planner->whole_rows.shapes[type.precision];
+    if (planner->whole_rows[type.precision]) {
+        planner->plan->relies_on_old_rules =
+            "its SQL expects a whole ROW from UNNEST(…) AS t(x), which would then give its only field";
+    }
     return &planner->script->shapes[type.precision];
 }
 

@@ -32,13 +32,9 @@ static bool names_whole_row(struct planner *planner, const struct source *source
         return true;
     }
     if (planner->plan->rules >= SQL_RULES_4) {
-        planner->plan->single_field = name->place;
         return false;
     }
-    planner->whole_rows.exist = planner->whole_rows.shapes[row.precision] = true;
-    plan_warn(planner->plan, name->place, "write UNNEST(…) AS item, and select item.field",
-              "%.*s is the whole ROW, but in Flink it is the only field, %.*s",
-              NAME_ARGUMENTS(name->spelling), NAME_ARGUMENTS(field->spelling));
+    planner->plan->lacks_correction = planner->whole_rows[row.precision] = true;
     return true;
 }
 

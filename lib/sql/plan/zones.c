@@ -413,7 +413,7 @@ static struct expression *in_case_of_format(struct call *call, struct expression
 {
     const struct node *format = call->node->arguments.list[0];
     if ((format->name_cases & (NAMES_UPPER | NAMES_LOWER)) == 0 || !call_is_corrected(call) ||
-        !correction_applies(call->binder->planner, CORRECTION_NAME_CASES, format->place)) {
+        !correction_applies(call->binder->planner, CORRECTION_NAME_CASES)) {
         return whole;
     }
     const struct bytes cases = format->letter_cases;

@@ -45,7 +45,7 @@ struct record_reader {
     size_t *unfolded; /* columns within the list: NULL when it is empty */
     size_t unfolded_count;
     bool has_list, has_not_null, is_lenient, is_table;
-    bool keeps_text_keys, has_missed_keys;
+    bool keeps_text_keys;
     bool is_strict;              /* READING_STRICT */
     struct layouts *layouts;     /* of JSON */
     uint64_t objects;            /* read so far */

@@ -72,8 +72,6 @@ void record_reader_read_table(struct record_reader *reader);
 
 /* Whether it reads tombstones as release 1.2 did, with TOMBSTONE_KEYS_TEXT whatever its format says. */
 void record_reader_keep_text_keys(struct record_reader *reader, bool keeps);
-/* Whether that has made a difference for some record. */
-bool record_reader_has_missed_keys(const struct record_reader *reader);
 
 /* From now on, the names of JSON members without a column are added to *to, which must outlive the
  * reader. Their counts mean nothing, since only the first record of each layout is sure to add them. */

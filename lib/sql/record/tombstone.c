@@ -11,11 +11,6 @@ void record_reader_keep_text_keys(struct record_reader *reader, bool keeps)
     reader->keeps_text_keys = keeps;
 }
 
-bool record_reader_has_missed_keys(const struct record_reader *reader)
-{
-    return reader->has_missed_keys;
-}
-
 /* The row has no key, so the plan takes the partition key as it is. */
 static void delete_by_text(struct record_reader *reader, const struct record_sink *sink)
 {
@@ -110,7 +105,6 @@ void tombstone_record(struct record_reader *reader, const struct record_sink *si
     bool is_left_to_plan = status == STATUS_OK ? !columns[0].is_json && is_partition_key
                                                : format->key_count > 1 && is_partition_key;
     if (is_left_to_plan || reader->keeps_text_keys) {
-        reader->has_missed_keys |= !is_left_to_plan;
         delete_by_text(reader, sink);
         return;
     }

@@ -132,7 +132,7 @@ static struct node *placeholder(struct parser *parser)
     return number > 0 ? arguments->list[number - 1] : &parser->spare;
 }
 
-/* As number(), and sets script.counts_seconds. */
+/* As number(), and sets script.counts_seconds and scales_seconds, which only old rules read. */
 static struct node *written_number(struct parser *parser)
 {
     bool is_factor = is_among(parser->before.text, " * / ") || parser_is_next(parser, "*");
@@ -142,6 +142,8 @@ static struct node *written_number(struct parser *parser)
         cell_convert(node->type, node->value, type_of(TYPE_BIGINT), NULL, &whole) == CONVERT_OK) {
         parser->script->counts_seconds |=
             (whole.integer != 0 && whole.integer % 3600 == 0) || (whole.integer == 60 && is_factor);
+        parser->script->scales_seconds |=
+            whole.integer != 0 && whole.integer % (is_factor ? 60 : 86400) == 0;
     }
     return node;
 }

@@ -31,14 +31,15 @@ struct parser {
     enum unit loose_unit;
     uint32_t loose_offset;
     const char *form; /* the syntax of the present clause: the hint where there is no better one */
-    bool saw_standard, saw_kinesis; /* the present statement has syntax of only that dialect */
-    struct script *script;          /* NULL: only columns are parsed */
-    uint32_t time_digits;           /* after the seconds, of the last TIMESTAMP type */
-    size_t node_count;              /* of all expressions so far, shared ones each time */
-    size_t inherited_count;         /* columns and options that LIKE has copied */
-    struct place open_set;          /* of the STATEMENT SET that awaits its END; line 0: none */
-    struct nodes own_functions;     /* names behind CREATE FUNCTION, anywhere in the text */
-    int64_t ttl_ms;                 /* for the next statement */
+    bool saw_kinesis, saw_emit; /* the present statement has SELECT STREAM, or ksqlDB's EMIT */
+    bool saw_standard;          /* or any syntax that Kinesis lacks; only old rules read it */
+    struct script *script;      /* NULL: only columns are parsed */
+    uint32_t time_digits;       /* after the seconds, of the last TIMESTAMP type */
+    size_t node_count;          /* of all expressions so far, shared ones each time */
+    size_t inherited_count;     /* columns and options that LIKE has copied */
+    struct place open_set;      /* of the STATEMENT SET that awaits its END; line 0: none */
+    struct nodes own_functions; /* names behind CREATE FUNCTION, anywhere in the text */
+    int64_t ttl_ms;             /* for the next statement */
     struct named_query *named;
     size_t source_count; /* of the statement, those of a query of WITH at each use */
     /* While the definition of a function is parsed: see rewrite.c. */

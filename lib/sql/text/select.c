@@ -18,8 +18,9 @@ static struct item *items(struct parser *parser)
             item->value = parser_expression(parser);
             if (parser_take(parser, "AS") || parser_is_name(parser)) {
                 item->spelling = parser->token.spelling;
-                parser->saw_kinesis |=
-                    parser_is(parser, "ROWTIME") && bytes_equal(item->spelling, parser->token.text);
+                parser->saw_kinesis |= parser->rules < SQL_RULES_9 &&
+                                       parser_is(parser, "ROWTIME") &&
+                                       bytes_equal(item->spelling, parser->token.text);
                 item->alias = parser_name(parser, "a name for the column");
             }
         }
@@ -134,6 +135,7 @@ static void partition_key(struct parser *parser, struct select *select)
 static void ending(struct parser *parser, struct select *select)
 {
     for (;; parser->saw_standard = true) {
+        parser->saw_emit |= parser_is(parser, "EMIT");
         bool fetches =
             parser_take_two(parser, "FETCH", "FIRST") || parser_take_two(parser, "FETCH", "NEXT");
         if (fetches || parser_take(parser, "LIMIT")) {

@@ -368,15 +368,16 @@ struct statement *parser_statement(struct parser *parser)
         return NULL;
     }
     s->place = s->name_place = parser->token.place;
-    parser->saw_standard = parser->saw_kinesis = false;
+    parser->saw_standard = parser->saw_kinesis = parser->saw_emit = false;
     parser->source_count = 0;
     s->ttl_ms = parser->ttl_ms;
     if (parser_is(parser, "SELECT") || parser_is(parser, "WITH") || parser_is(parser, "(")) {
         s->kind = STATEMENT_SELECT;
         s->select = parser_select(parser);
-        s->dialect = parser->saw_kinesis    ? DIALECT_KINESIS
-                     : parser->saw_standard ? DIALECT_STANDARD
-                                            : DIALECT_EITHER;
+        bool is_standard = parser->rules >= SQL_RULES_9 ? parser->saw_emit : parser->saw_standard;
+        s->dialect = parser->saw_kinesis ? DIALECT_KINESIS
+                     : is_standard       ? DIALECT_STANDARD
+                                         : DIALECT_EITHER;
     } else if (parser_is(parser, "INSERT")) {
         parser->form = "write INSERT INTO table [(column, …)] SELECT …";
         s->kind = STATEMENT_PUMP;

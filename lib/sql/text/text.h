@@ -383,8 +383,9 @@ struct script {
     bool is_flink;                /* it has the option 'connector' */
     bool has_other_time_digits;   /* a TIMESTAMP is not TIMESTAMP(3) */
     bool counts_seconds;          /* it has a multiple of 3600, or multiplies or divides by 60 */
-    bool has_misread_join;        /* before SQL_RULES_3: ANTI or a similar word became an alias */
-    struct place first_float;     /* line 0: no type is FLOAT or REAL */
+    bool scales_seconds;      /* it has a multiple of 86400, or one of 60 as a factor or divisor */
+    bool has_misread_join;    /* before SQL_RULES_3: ANTI or a similar word became an alias */
+    struct place first_float; /* line 0: no type is FLOAT or REAL */
     bool has_grace;
     /* Words that the text has somewhere, so that inputs get only the hidden columns that it may need: */
     bool uses_rowtime;         /* ROWTIME, WINDOW or WITHIN */

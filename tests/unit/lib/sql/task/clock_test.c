@@ -49,7 +49,7 @@ TEST(a_stored_text_keeps_its_event_time_and_warns)
     }
 }
 
-TEST(other_texts_keep_the_usual_rules)
+TEST(other_stored_texts_need_no_correction)
 {
     static const char *const usual[] = {
         INPUT "SELECT NOW() FROM e",
@@ -57,8 +57,7 @@ TEST(other_texts_keep_the_usual_rules)
         INPUT "SELECT NOW(), n FROM (SELECT COUNT(*) AS n" WINDOW("e") ")",
     };
     for (size_t i = 0; i < sizeof(usual) / sizeof(usual[0]); i++) {
-        struct plan *plan = planned(0, usual[i]);
-        assert_int_equal(plan->rules, SQL_RULES_USUAL);
+        struct plan *plan = planned(SQL_RULES_2, usual[i]);
         assert_false(plan->lacks_correction);
         assert_int_equal(plan->warnings.count, 0);
         plan_free(plan);

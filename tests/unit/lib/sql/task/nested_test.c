@@ -178,14 +178,12 @@ TEST(one_name_for_a_row_of_one_field_is_that_field)
     const char *record = "{\"l\":[{\"x\":\"7\"}]}";
     assert_string_equal(replayed(ONE_FIELD "(x) WHERE x + 1 = 8", record), "7");
     assert_string_equal(replayed(TAKEN("r"), record), "7");
-    assert_false(warns(TAKEN("r"), "whole ROW"));
     assert_string_equal(replayed_with(&(struct plan_given){.rules = SQL_RULES_2}, TAKEN("r"), NULL,
                                       bytes_of_string(record)),
                         "{\"x\":\"7\"}");
-    assert_string_equal(replayed(TAKEN("r.x"), record), "7");
-    assert_string_equal(replayed(TAKEN("JSON_VALUE(r, '$.x')"), record), "7");
-    assert_true(warns(TAKEN("r.x"), "r is the whole ROW"));
-    assert_false(warns(ONE_FIELD, "whole ROW"));
+    assert_string_equal(replayed_with(&(struct plan_given){.rules = SQL_RULES_2}, TAKEN("r.x"),
+                                      NULL, bytes_of_string(record)),
+                        "7");
     assert_string_equal(replayed(ONE_FIELD, "{\"l\":[{\"x\":7}]}"), "7");
 }
 

@@ -51,15 +51,16 @@ TEST(only_new_standard_sql_has_other_values_than_the_releases)
     }
 }
 
-static enum sql_rules chosen_rules(const char *expression)
+static bool lacks_correction(const char *expression)
 {
     char sql[1024];
     (void)snprintf(sql, sizeof(sql), STANDARD " %s FROM e", expression);
-    struct plan *plan = plan_new(bytes_of_string(sql), NULL, &(struct sql_errors){0});
+    struct plan *plan = plan_new(bytes_of_string(sql), &(struct plan_given){.rules = SQL_RULES_2},
+                                 &(struct sql_errors){0});
     assert_non_null(plan);
-    enum sql_rules rules = plan->rules;
+    bool lacks = plan->lacks_correction;
     plan_free(plan);
-    return rules;
+    return lacks;
 }
 
 TEST(only_a_corrected_call_needs_newer_rules_than_those_of_1_0)
@@ -92,9 +93,9 @@ TEST(only_a_corrected_call_needs_newer_rules_than_those_of_1_0)
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         assert_string_equal(value(SQL_RULES_2, STANDARD, cases[i].expression), cases[i].released);
         assert_string_equal(value(SQL_RULES_3, STANDARD, cases[i].expression), cases[i].now);
-        assert_int_equal(chosen_rules(cases[i].expression), SQL_RULES_3);
+        assert_true(lacks_correction(cases[i].expression));
     }
-    assert_int_equal(chosen_rules("(i > 0) IS TRUE, DATE_TRUNC('hour', ts, 'UTC')"), SQL_RULES_2);
+    assert_false(lacks_correction("(i > 0) IS TRUE, DATE_TRUNC('hour', ts, 'UTC')"));
 }
 
 #define PRICES "CREATE TABLE e (p DECIMAL(9,2), q DECIMAL(9,2)); SELECT"
@@ -262,7 +263,7 @@ TEST(each_name_in_to_char_has_its_own_case)
     assert_string_equal(value(SQL_RULES_3, STANDARD, "TO_CHAR(ts, 'Dy DD-MON \"At\" HH12am')"),
                         "Sun 01-MAR At 10am");
     assert_warning(STANDARD " TO_CHAR(ts, 'MonDDYYYY') FROM e", NULL);
-    assert_int_equal(chosen_rules("TO_CHAR(ts, 'MMDDYYYY')"), SQL_RULES_2);
+    assert_false(lacks_correction("TO_CHAR(ts, 'MMDDYYYY')"));
 }
 
 TEST(formats_in_different_cases_are_different_terms)
@@ -280,12 +281,12 @@ TEST(a_difference_of_dates_counts_days)
     assert_string_equal(value(SQL_RULES_3, STANDARD,
                               DAYS "::INT, " DAYS ", " DAYS " > 27, EXTRACT(DAY FROM " DAYS ")"),
                         "28,28,true,28");
-    assert_warning(STANDARD DAYS " FROM e", "in release 1.0 it counted seconds");
-    assert_warning(STANDARD DAYS " > 27, i / 3600 FROM e", NULL);
+    assert_warning(STANDARD DAYS " FROM e", NULL);
+    assert_string_equal(value(0, STANDARD, DAYS ", i < 18000, i * 60"), "28,true,420");
     assert_string_equal(value(SQL_RULES_3, STANDARD, DAYS ", TIMESTAMPDIFF(HOUR, ts, ts)"), "28,0");
 }
 
-TEST(a_difference_of_dates_stays_an_interval_for_texts_that_expect_one)
+TEST(a_difference_of_dates_stays_an_interval_for_stored_texts_that_expect_one)
 {
     static const char *const uses[] = {
         DAYS "::INT / 86400",
@@ -307,7 +308,6 @@ TEST(a_difference_of_dates_stays_an_interval_for_texts_that_expect_one)
     }
     assert_string_equal(
         rows(SQL_RULES_3, STANDARD " n / 86400 FROM (SELECT " DAYS "::INT AS n FROM e) v"), "28");
-    assert_warning(STANDARD " ts + " DAYS " FROM e", "counts seconds");
 }
 
 TEST(lag_that_ignores_nulls_finds_the_last_value_before_a_null)
@@ -341,6 +341,21 @@ TEST(an_output_whose_key_an_update_changes_has_a_warning)
     assert_warning(KEYED_BY("s") " 'all', COUNT(*) FROM e", NULL);
 }
 
+TEST(only_the_words_of_kinesis_analytics_choose_its_dialect)
+{
+#define INPUT_E "CREATE INPUT e " COLUMNS " FROM STREAM 'e' FORMAT JSON; SELECT"
+#define LAST    " SUBSTRING(s, -1) FROM e"
+    assert_string_equal(rows(0, STANDARD LAST), "f");
+    assert_string_equal(rows(0, STANDARD " STREAM" LAST " LIMIT 9"), "abcdef");
+    assert_string_equal(rows(0, INPUT_E LAST), "abcdef");
+    assert_string_equal(rows(0, INPUT_E LAST " LIMIT 9"), "abcdef");
+    assert_string_equal(rows(0, INPUT_E LAST " EMIT CHANGES"), "f");
+    assert_string_equal(rows(SQL_RULES_5, INPUT_E LAST " LIMIT 9"), "f");
+    assert_string_equal(replayed_with(&(struct plan_given){.keeps_standard = true}, INPUT_E LAST,
+                                      NULL, bytes_of_string(RECORD)),
+                        "f");
+}
+
 #define USING_I " FROM e JOIN (SELECT i, s FROM e) r WITHIN 1 HOUR USING (i)"
 
 TEST(a_qualified_star_has_the_columns_of_using)
@@ -354,7 +369,7 @@ TEST(a_qualified_star_has_the_columns_of_using)
         NULL);
 }
 
-TEST(a_text_that_is_invalid_with_the_columns_of_using_keeps_working)
+TEST(a_stored_text_that_is_invalid_with_the_columns_of_using_keeps_working)
 {
     static const char *const texts[] = {
         STANDARD " r.*" USING_I " UNION ALL SELECT s FROM e",
@@ -369,7 +384,7 @@ TEST(a_text_that_is_invalid_with_the_columns_of_using_keeps_working)
         char released[256];
         (void)snprintf(released, sizeof(released), "%s", rows(SQL_RULES_2, texts[i]));
         assert_string_equal(rows(SQL_RULES_3, texts[i]), released);
-        assert_warning(texts[i], "columns of USING");
+        assert_null(plan_new(bytes_of_string(texts[i]), NULL, &(struct sql_errors){0}));
     }
     assert_string_equal(
         rows(SQL_RULES_3, STANDARD " r.*, FLOOR(0.3 / 0.1)" USING_I " GROUP BY r.s"), "abcdef,3");
@@ -388,11 +403,11 @@ TEST(the_columns_of_using_rename_no_other_column)
                         "abcdef,5");
 }
 
-TEST(a_format_may_be_grouped_by_in_another_case)
+TEST(a_stored_format_may_be_grouped_by_in_another_case)
 {
     const char *sql = STANDARD " TO_CHAR(ts, 'MON') FROM e GROUP BY TO_CHAR(ts, 'Mon')";
     assert_string_equal(rows(SQL_RULES_3, sql), "Mar");
-    assert_warning(sql, "differ only in case");
+    assert_has(rows(0, sql), "GROUP BY");
     assert_string_equal(
         rows(SQL_RULES_3, STANDARD " TO_CHAR(ts, 'Mon') FROM e GROUP BY TO_CHAR(ts, 'MON')"),
         "Mar");
@@ -482,7 +497,7 @@ TEST(the_date_of_a_text_is_the_day_as_written)
                         "TRY_CAST('2026-03-01T00:30:00+02:00' AS DATE), TRY_CAST(s AS DATE)";
     assert_string_equal(value(SQL_RULES_2, STANDARD, dates), "2026-03-02,2026-02-28,NULL");
     assert_string_equal(value(SQL_RULES_3, STANDARD, dates), "2026-03-01,2026-03-01,NULL");
-    assert_int_equal(chosen_rules("'2026-03-01'::DATE"), SQL_RULES_2);
+    assert_false(lacks_correction("'2026-03-01'::DATE"));
     assert_warning(STANDARD " CAST(s AS DATE) FROM e", NULL);
 }
 

@@ -11,4 +11,4 @@ export function beginDraft(sql: string) {
   draft.set(sql);
 }
 
-export const selectAll = (stream: string) => `SELECT * FROM "${stream}" EMIT CHANGES`;
+export const selectAll = (stream: string) => `SELECT * FROM "${stream}"`;
