@@ -46,7 +46,7 @@ def test_a_time_is_the_same_everywhere(admin, tmp_path):
     admin.run("weirctl", "delivery", "create", stream, "--stream", stream, "--target", stream, "--interval", "1s", "--columns", columns,
               "--compression", "none", "--partition", "n=$['user-id']", "--prefix", "!{partitionKeyFromQuery:n}/")
     declaration = admin.run("weir", "sql", "discover", stream).stdout
-    rows = admin.run("weir", "sql", "-c", f'{declaration} SELECT "seen"[1] AS t FROM "{stream}"', "--until-now", "--json").stdout.splitlines()
+    rows = admin.run("weir", "sql", "-c", f'{declaration} SELECT "seen"[1] AS "t" FROM "{stream}"', "--until-now", "--json").stdout.splitlines()
     wait_for("a file for each record", 30, lambda: len(list(tmp_path.glob("*/*.parquet"))) == len(times))
 
     for n, time in enumerate(times):

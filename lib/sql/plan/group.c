@@ -69,7 +69,7 @@ static bool without_window(struct query *query)
                                                 : bytes_of("s", 1);
         (void)snprintf(
             hint, sizeof(hint),
-            "add the window: STEP(\"%.*s\".ROWTIME BY INTERVAL '1' MINUTE); for event time, first select t AS ROWTIME in an inner SELECT",
+            "add the window: STEP(\"%.*s\".ROWTIME BY INTERVAL '1' MINUTE); for event time, first select t AS ROWTIME in an inner SELECT. Running totals need standard SQL, with CREATE TABLE",
             NAME_ARGUMENTS(source));
         plan_error(planner, query->select->group_place, hint,
                    "GROUP BY needs an expression that is monotonic in ROWTIME");

@@ -95,7 +95,8 @@ SELECT DISTINCT userId FROM orders EMIT CHANGES;
 -- alone
 CREATE INPUT orders (id INT, userId VARCHAR(8)) FROM STREAM 'o' FORMAT JSON;
 SELECT userId, COUNT(*) AS n FROM orders GROUP BY userId;
---> userId, n: ann, 1 | bob, 1 | ann, 2 | ann, 3 | cy, 1
+--> error: GROUP BY needs an expression that is monotonic in ROWTIME
+--> hint: add the window: STEP("ORDERS".ROWTIME BY INTERVAL '1' MINUTE); for event time, first select t AS ROWTIME in an inner SELECT. Running totals need standard SQL, with CREATE TABLE
 
 -- alone
 CREATE INPUT orders (id INT, userId VARCHAR(8)) FROM STREAM 'o' FORMAT JSON;

@@ -129,7 +129,7 @@ TEST(a_plan_says_when_its_windows_close)
         {"SELECT COUNT(*) FROM s WINDOW TUMBLING (SIZE 2 SECONDS)", 2000},
         {"SELECT COUNT(*) FROM s WINDOW HOPPING (SIZE 1 HOUR, ADVANCE BY 1 SECOND)", 1000},
         {"SELECT COUNT(*) FROM " BY_TIME("s") " AS s GROUP BY " MINUTE, 0},
-        {"SELECT COUNT(*) FROM s", 0}};
+        {"SELECT COUNT(*) FROM s EMIT CHANGES", 0}};
     for (size_t i = 0; i < COUNT(samples); i++) {
         struct sql_errors errors = {0};
         struct plan *plan = plan_of(samples[i].sql, &errors);
