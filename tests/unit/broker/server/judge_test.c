@@ -18,6 +18,12 @@ bool doubts_none(const struct doubts *doubts)
     return true;
 }
 
+bool doubts_is_behind(const struct doubts *doubts)
+{
+    (void)doubts;
+    return false;
+}
+
 uint64_t health_cluster_ms(const struct health *health)
 {
     (void)health;
