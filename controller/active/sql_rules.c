@@ -50,6 +50,17 @@ static bool only_corrects(const struct controller *c, const Weir__DefinitionCont
            bytes_equal(sql_member(old, "registry"), sql_member(body, "registry"));
 }
 
+/* The weirctl of 1.3 writes a definition back without the members that it does not know. */
+static bool drops_dialect(const struct controller *c, const Weir__DefinitionControl *in,
+                          const struct node *body, struct arena *arena)
+{
+    const struct node *old =
+        sql_json(definition_body(c, SQL_KIND, in->definition->name, arena, NULL), arena);
+    return in->action == WEIR__DEFINITION_CONTROL__ACTION__UPDATE &&
+           sql_number(old, "keeps_standard", arena) > sql_number(body, "keeps_standard", arena) &&
+           bytes_equal(sql_member(old, "sql"), sql_member(body, "sql"));
+}
+
 enum status sql_rules_check(struct controller *c, enum rpc_role caller,
                             const Weir__DefinitionControl *in, struct error *error)
 {
@@ -61,6 +72,10 @@ enum status sql_rules_check(struct controller *c, enum rpc_role caller,
     const bool is_newest = sql_number(body, "revision", &arena) >= FORMAT_SQL_RULES;
     if (caller == RPC_ROLE_WORKER && !(is_newest && only_corrects(c, in, body, &arena))) {
         return error_set(error, STATUS_DENIED, "workers do not change definitions");
+    }
+    if (is_newest && drops_dialect(c, in, body, &arena)) {
+        return error_set(error, STATUS_UNSUPPORTED,
+                         "this would change the application's dialect: use the weirctl of 2.0");
     }
     if (is_newest && !command_version_is_known(c, COMMAND_VERSION_9)) {
         return error_set(

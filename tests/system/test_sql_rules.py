@@ -86,6 +86,7 @@ def test_applications_of_1_3_are_corrected_when_the_upgrade_is_finished(bin_dir,
         wait_for("health names the others", 60, lambda: problems(c) == {"summed": "problem", "divided": "problem"})
         wait_for("the slots are deleted", 60, lambda: "_weir_sql" not in streams(c))
 
+        assert "dialect" in c.run(f"{programs_of('38eb943d6')}/weirctl", "sql", "scale", "standard", "2", check=False).stderr
         assert "--accept-loss" in c.run("weirctl", "sql", "upgrade", "summed", check=False).stderr
         c.run("weirctl", "sql", "upgrade", "summed", "--accept-loss")
         c.run("weirctl", "sql", "update", "divided", "-", stdin=texts["divided"].replace(" / 86400", ""))
