@@ -439,7 +439,7 @@ def test_a_failing_function_lets_no_later_record_expire(request, own_cluster, mo
     wait_for("it waits", 30, lambda: "sequence number" in to.ctl("delivery", "describe", to.name).stdout)
     assert to.arrived() == []
     restart_later(own_cluster, monkeypatch, 13)
-    wait_for("the later record", 60, lambda: to.arrived() == [1] and data_of(to.kept()) == [to.record(BAD)])
+    wait_for("the later record", 180, lambda: to.arrived() == [1] and data_of(to.kept()) == [to.record(BAD)])
 
 
 def test_an_outage_rejects_nothing_and_shows_no_response(request):

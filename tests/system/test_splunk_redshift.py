@@ -263,7 +263,7 @@ def test_the_log_names_bad_rows(delivery, redshift, log, logged_max, options, co
     delivery.load(lines, "--copy-options", f"DELIMITER '|' {options}")
     delivery.ends_with(lambda: (redshift.rows, delivery.rejected()), wanted)
     assert redshift.copies() == copies
-    assert all("Invalid digit, in column n" in error.values() for error in delivery.errors())
+    assert all("Redshift rejects the row, in column n: Invalid digit" in error.values() for error in delivery.errors())
 
 
 def test_without_a_log_halves_are_tried(delivery, redshift):

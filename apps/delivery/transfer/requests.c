@@ -406,10 +406,14 @@ static bool table_may_have(const struct sending *s, const struct progress *p)
             (s->transfer->lane == NULL && !p->receipt.is_absent));
 }
 
-/* A function has failed on a batch for so long that the records behind it could expire. */
+/* A function keeps failing on a batch, and the records behind it could expire. In an old backlog that
+ * is true of every batch, so a brief failure does not count. */
 static bool endangers_later_records(const struct sending *s, const struct progress *p)
 {
-    return p->receipt.invocation == INVOCATION_FAILED && window_may_expire(s->transfer->lane);
+    enum { BRIEF_FAILURE_MS = 30000 };
+    return s->plan->spec.retry_ms == 0 && p->receipt.invocation == INVOCATION_FAILED &&
+           p->retry.attempts > 0 && clock_steady_ms() - p->retry.since_ms >= BRIEF_FAILURE_MS &&
+           window_may_expire(s->transfer->lane);
 }
 
 /* After a failure: fewer records at a time, or a rejection of what the target will not take. False:
