@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-enum { IN_NO_GROUP = UINT32_MAX };
+#define IN_NO_GROUP UINT32_MAX
 
 struct source_head {
     uint64_t index; /* these two: as in struct item */
