@@ -216,7 +216,8 @@ class Comparison:
     def lines(self) -> list[str]:
         examples = re.findall(r"^Example: `(.*)`$", self.reference, re.MULTILINE)
         expect(len(examples) > 200, f"the reference of {self.release} has only {len(examples)} examples")
-        return [*examples, *FURTHER_LINES]
+        return [line for line in (*examples, *FURTHER_LINES)
+                if not any(re.match(pattern, f"weir {' '.join(line.split()[1:4])} is gone") for pattern in self.allowed.patterns)]
 
     def prepared(self, line: str, scene: Scene) -> str:
         """Sets the scene, and returns the line as it is typed there."""
