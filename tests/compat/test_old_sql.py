@@ -131,7 +131,7 @@ def test_the_tables_of_1_0_are_merged(bin_dir, tmp_path, monkeypatch):
         app.ask(timed=[1, 1], sums=[1, 2])
 
         wait_for("the upgrade is finished", 60, lambda: cluster.run("weirctl", "upgrade", "finish", check=False).returncode == 0)
-        wait_until_corrected(cluster, "a")
+        wait_until_corrected(cluster, "app")
         fates = json.loads(app.store("update", "--json", added=f"SELECT a.k, v + w AS s {app.JOIN}").stdout)
         assert (fates["rebuilt"], fates["lost"], [state["operator"] for state in fates["kept"]].count("table")) == ([], [], 2)
         app.ask(timed=[1, 1, 1], sums=[1, 2, 3], added=[21])
