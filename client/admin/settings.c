@@ -127,7 +127,7 @@ enum weir_status admin_has_grown_cached(struct weir_client *client, const char *
     struct weir_stream_settings *settings = NULL;
     enum weir_status status =
         weir_stream_settings_cached(client, name, timeout_ms, &settings, error);
-    *out = status == WEIR_OK && admin_settings_has_grown(settings);
+    *out = settings != NULL && admin_settings_has_grown(settings);
     weir_stream_settings_free(settings);
     return status;
 }

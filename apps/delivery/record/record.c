@@ -422,8 +422,9 @@ static bool has_own_details(const struct source_record *record, const struct ite
     const struct weir_record_details *d = record->details;
     return d != NULL &&
            (d->is_tombstone || d->header_count > 0 || d->created_ms != (int64_t)item->arrival_ms ||
-            (d->key != NULL && d->key_size == 0) ||
-            !bytes_equal(details_key(d), record->partition_key));
+            (d->key == NULL
+                 ? record->partition_key.size > 0
+                 : d->key_size == 0 || !bytes_equal(details_key(d), record->partition_key)));
 }
 
 enum status record_add(const struct spec *spec, const struct columns *columns,
