@@ -26,8 +26,9 @@ static bool write_exactly(FILE *to, struct bytes text)
 }
 
 /* How long the result of a format's first `size` bytes is. They must end outside a conversion. */
-__attribute__((format(printf, 1, 0))) static int measure_start(char *format, size_t size,
-                                                               va_list arguments)
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wformat-nonliteral" /* it is a copy of one that was checked */
+static int measure_start(char *format, size_t size, va_list arguments)
 {
     va_list copy;
     char kept = format[size];
@@ -38,6 +39,7 @@ __attribute__((format(printf, 1, 0))) static int measure_start(char *format, siz
     va_end(copy);
     return length;
 }
+#pragma GCC diagnostic pop
 
 /* For each control character of the format, what precedes it there tells its place in the result.
  * With "%s\n" and "a\nb", "%s" gives three bytes, so only the line break at 3 is ours. */
