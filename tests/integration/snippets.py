@@ -224,6 +224,7 @@ OTHERS = {
     ("docs/using/schemas.md", ""): "needs a schema registry: tests/system/test_real_registry.py",
     ("docs/using/edge.md", ""): "needs two clusters: tests/system/test_edge.py",
     ("docs/using/iceberg.md", ""): "needs a catalog and readers: tests/system/test_iceberg_api.py",
+    ("docs/reference/sql-updates.md", "weirctl sql upgrade"): "needs applications of an earlier release: tests/system/test_sql_rules.py",
     ("docs/reference/sql-updates.md", "warning: the update drains"): "is output: tests/system/test_sql_closed.py",
     ("docs/internals/sql-update-cases.md", "the update has rebuilt"): "is output: tests/system/test_sql_left_out.py",
     ("docs/internals/sql-update-cases.md", "the rebuilt state may not"): "is output: tests/system/test_sql_mismatches.py",
