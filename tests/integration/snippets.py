@@ -222,6 +222,7 @@ OTHERS = {
     ("docs/using/from-aws.md", "account-id"): "needs a new cluster: tests/system/test_moving.py",
     ("docs/using/from-aws.md", "# usage"): "needs KCL: tests/system/test_moving.py",
     ("docs/using/schemas.md", ""): "needs a schema registry: tests/system/test_real_registry.py",
+    ("docs/using/files.md", "weir put sales --rows --encoding"): "needs a file in that encoding: tests/system/test_encodings.py",
     ("docs/using/edge.md", ""): "needs two clusters: tests/system/test_edge.py",
     ("docs/using/iceberg.md", ""): "needs a catalog and readers: tests/system/test_iceberg_api.py",
     ("docs/reference/sql-updates.md", "weirctl sql upgrade"): "needs applications of an earlier release: tests/system/test_sql_rules.py",
