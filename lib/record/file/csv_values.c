@@ -251,7 +251,7 @@ static enum spelling decide_number(const struct file_reader *reader,
 
 void values_decide(struct file_reader *reader)
 {
-    struct csv_column *end = reader->columns + reader->count;
+    struct csv_column *end = reader->count == 0 ? reader->columns : reader->columns + reader->count;
     unsigned proven = 0;
     for (const struct csv_column *c = reader->columns; c < end; c++) {
         bool is_one = (c->spellings & (c->spellings - 1)) == 0;
