@@ -76,7 +76,7 @@ enum format_role {
     X(CIPHERTEXT, "ciphertext", 1, 1, FORMAT_OF_CONTROLLERS)                                       \
     /* proto/schema/escrow.proto. A page has the version needed to read it: 1. */                  \
     X(ESCROW, "escrow", 2, 1, FORMAT_OF_CONTROLLERS)                                               \
-    /* The file `stamps` (controller/active/stamps_file.h). */                                     \
+    /* The file `stamps` (controller/active/cluster/stamps_file.h). */                             \
     X(STAMPS, "stamps", 1, 1, FORMAT_OF_CONTROLLERS)                                               \
     /* The archive (apps/archivist/core/object.h): 2 holes, 3 ordinals, 4 compressed states. */    \
     X(ARCHIVE, "archive", 4, 1, FORMAT_OF_WORKERS)                                                 \

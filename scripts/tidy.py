@@ -113,13 +113,15 @@ LAYERS = {
                          "controller/core/balance controller/core/coordinator controller/state/command "
                          "controller/state/db lib/usage lib/analytics lib/team lib/oidc lib/kafka_topic proto/route "
                          "controller/context controller/core/election controller/core controller/core/lag controller/core/lease "
-                         "controller/core/moves controller/state controller/core/scaling controller/state/secret lib/delivery/spec lib/flow",
+                         "controller/core/moves controller/state controller/core/scaling controller/state/secret lib/delivery/spec lib/flow "
+                         "controller/active controller/active/*",
     "controller/gateway/iam": "lib/oidc lib/access lib/aws lib/iam lib/iam/rights proto/rpc proto/schema",
     "controller/gateway/kms": "lib/access lib/aws lib/iam/rights controller/state controller/state/secret",
-    "controller/gateway": "lib/oidc lib/access lib/aws lib/iam lib/iam/rights proto/net proto/schema controller/active controller/context "
+    "controller/gateway": "lib/oidc lib/access lib/aws lib/iam lib/iam/rights proto/net proto/schema controller/active controller/active/* controller/context "
                           "controller/gateway/iam controller/gateway/kms controller/state/db controller/state/secret lib/delivery/spec",
     "controller/rpc": "lib/risk lib/team controller/core/coordinator lib/kafka_topic lib/topics controller/state/db "
-                      "lib/access lib/iam lib/iam/rights lib/aws lib/delivery/spec lib/dynamodb lib/process proto/net proto/schema controller/active "
+                      "lib/access lib/iam lib/iam/rights lib/aws lib/delivery/spec lib/dynamodb lib/process proto/net proto/schema "
+                      "controller/active controller/active/* "
                       "controller/gateway controller/raft controller/context controller/core controller/core/lease controller/state controller/state/secret",
     "controller/server": "lib/process proto/rpc proto/net controller/raft controller/state/db controller/rpc controller/state/secret",
     "client/include/weir": "",
@@ -141,6 +143,7 @@ LAYERS = {
     "apps/topics/server": "apps/worker lib/access lib/objects client/consumer client/handle client/producer client/reader lib/delivery/spec lib/flow "
                           "lib/topics proto/schema",
 }
+LAYERS["controller/active/*"] = LAYERS["controller/active"]
 # Parts of several folders: any folder in them may use these, <weir/...> and others of the same part.
 PARTS = {
     "broker/kafka": "lib/access lib/aws lib/iam lib/iam/rights lib/kafka_batch lib/kafka_topic lib/oidc proto/* broker/gateway "
@@ -182,9 +185,10 @@ PUBLIC = ("lib/serde/framed.h", "lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/
           "client/admin/audit.h", "client/admin/token.h", "client/admin/whole.h", "client/admin/kafka_groups.h", "lib/team/stream_limits.h",
           "broker/stream/api/ordered.h", "broker/stream/shard/ordinals.h",
           "broker/stream/shard/floor.h", "client/admin/trim.h", "client/queue/by_id.h",
-          "client/admin/empty_shard.h", "controller/active/sizes.h", "controller/active/providers.h", "controller/gateway/key_pairs.h",
+          "client/admin/empty_shard.h", "controller/active/cluster/sizes.h", "controller/active/rights/providers.h", "controller/gateway/key_pairs.h",
           "controller/gateway/verifiers.h",
-          "controller/core/election/backlog.h", "controller/active/copies.h", "controller/active/damage.h", "controller/active/stamps.h",
+          "controller/core/election/backlog.h", "controller/active/cluster/copies.h", "controller/active/cluster/damage.h",
+          "controller/active/cluster/stamps.h",
           "apps/topics/server/topics.h", "apps/worker/watch.h", "broker/queue/core/queue.h",
           "broker/queue/leader/ledgers.h", "broker/queue/router/front.h", "broker/replica/confirm_leader.h", "lib/sql/task/output.h",
           "broker/stream/shard/archive.h", "broker/stream/shard/payload_cache.h", "controller/raft/backup.h", "lib/sql/plan/partition.h",
@@ -193,7 +197,7 @@ PUBLIC = ("lib/serde/framed.h", "lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/
           "controller/state/db/rejected.h", "controller/state/command/rejected.h",
           "controller/state/db/flows.h", "lib/sql/record/nested.h", "lib/sql/record/stated.h", "lib/record/file/objects.h", "broker/stream/shard/due.h",
           "lib/usage/owner.h", "lib/usage/prices.h", "lib/record/file/text.h", "broker/stream/history/meter.h", "controller/state/db/usage.h",
-          "controller/active/kafka_groups.h", "controller/state/command/kafka_groups.h", "controller/state/db/kafka_groups.h",
+          "controller/active/consumers/kafka_groups.h", "controller/state/command/kafka_groups.h", "controller/state/db/kafka_groups.h",
           "controller/state/db/indexes.h", "controller/state/db/mentions.h", "controller/state/db/definition_tags.h",
           "controller/state/db/owner.h", "controller/state/db/shares.h", "client/admin/create_tagged.h", "proto/route/search.h",
           "broker/stream/api/partition.h", "broker/stream/shard/ordinals.h",
@@ -251,9 +255,9 @@ def layer_findings(path: str, number: int, folder: str, name: str) -> InFile:
     same_part = part_of(home) in PARTS and part_of(folder) == part_of(home)
     if names_of(folder).isdisjoint(allowed) and not same_part:
         yield number, f"{home} may not depend on {folder}"
-    elif (home, name) == ("controller/active", "engine.h"):
+    elif home.startswith("controller/active") and name == "engine.h":
         yield number, "a duty gets what context.h has, and not the engine"
-    elif (folder not in OPEN and f"{folder}/{name}" not in PUBLIC and part_of(folder) not in ("apps/cli", "apps/console", "broker/kafka")
+    elif (folder not in OPEN and f"{folder}/{name}" not in PUBLIC and part_of(folder) not in ("apps/cli", "apps/console", "broker/kafka", "controller/active")
           and name not in (folder.split("/")[-1] + ".h", "mutant.h")):
         yield number, f"{folder}/{name} is private to {folder}"
 

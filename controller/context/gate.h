@@ -8,7 +8,7 @@
  * Whatever is newer than the version that the cluster has reached is held back, even if all members
  * know it. Suppose that a cluster at version 8 is upgraded to a release with version 9: it goes on
  * writing version 8, so that it can go back. The command VERSION_REACHED is not held back, and ends
- * that (controller/active/versions.c).
+ * that (controller/active/upgrade/versions.c).
  *
  * Pure: no clock, no I/O. One thread. */
 #pragma once

@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "base/trace.h"
-#include "controller/active/stamps.h"
+#include "controller/active/cluster/stamps.h"
 #include "controller/context/rights.h"
 #include "controller/core/lease/lease.h"
 #include "controller/gateway/key_pairs.h"

@@ -11,7 +11,7 @@
 #include <uv.h>
 
 #include "base/trace.h"
-#include "controller/active/stamps.h"
+#include "controller/active/cluster/stamps.h"
 #include "controller/rpc/internal.h"
 #include "controller/state/db/indexes.h"
 #include "controller/state/db/kafka_groups.h"

@@ -1,6 +1,6 @@
 /* KAFKA_GROUP_CONTROL. Reads wait until everything that was acknowledged before them is in the rows:
  * a deposed controller must not tell a partition's new owner an old offset. */
-#include "controller/active/kafka_groups.h"
+#include "controller/active/consumers/kafka_groups.h"
 
 #include <stdlib.h>
 

@@ -2,8 +2,8 @@
 #include <stdio.h>
 
 #include "base/cleanup.h"
-#include "controller/active/kafka_groups.h"
-#include "controller/active/stamps.h"
+#include "controller/active/cluster/stamps.h"
+#include "controller/active/consumers/kafka_groups.h"
 #include "controller/rpc/internal.h"
 #include "controller/state/db/kafka_groups.h"
 #include "controller/state/db/owner.h"

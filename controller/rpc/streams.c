@@ -5,7 +5,7 @@
 #include "base/random.h"
 #include "base/results_stream.h"
 #include "base/stream_name.h"
-#include "controller/active/stamps.h"
+#include "controller/active/cluster/stamps.h"
 #include "controller/context/rights.h"
 #include "controller/rpc/internal.h"
 #include "controller/state/secret/secret.h"

@@ -3,7 +3,7 @@
 #include "base/crc32c.h"
 #include "base/minmax.h"
 #include "base/trace.h"
-#include "controller/active/sizes.h"
+#include "controller/active/cluster/sizes.h"
 #include "controller/rpc/topics.h"
 
 /* Never 0, which asks for a reset. */

@@ -60,7 +60,7 @@ MUTANTS = {
         "broker/server/health.c", "cluster_clock_clamped_ms(h->clock, now(h), net_wall_ms())", "net_wall_ms()",
         "bin/weir-broker", "python3 tests/integration/bad_days.py --bin {bin} --only clock_ahead"),
     "FENCED_BEFORE_COMMIT": Mutant(
-        "controller/active/elections.c", "propose(c, effect->type, &batch);",
+        "controller/active/cluster/elections.c", "propose(c, effect->type, &batch);",
         """propose(c, effect->type, &batch);
         if (effect->type == ELECTION_PROPOSE_ELECTING) {
             struct db_shard assumed = *watch_shard(c->watch, effect->shard);
@@ -74,9 +74,10 @@ MUTANTS = {
     "VOTE_FORGOTTEN": Mutant(
         "controller/raft/store_writer.c", "store->meta.voted_for = job->voted_for;", "", unit("controller/raft/store")),
     "ROWS_NOT_LOADED": Mutant(
-        "controller/active/elections.c", "ELECTION_ACTIVATED});\n    elections_all_rows(c);", "ELECTION_ACTIVATED});", unit("controller/rpc/controller")),
+        "controller/active/cluster/elections.c", "ELECTION_ACTIVATED});\n    elections_all_rows(c);", "ELECTION_ACTIVATED});",
+        unit("controller/rpc/controller")),
     "REGISTERED_UNCOMMITTED": Mutant(
-        "controller/active/brokers.c", "command_for_call(c, call, &COMMAND(REGISTER_BROKER, register_broker, &registration), 1,\n"
+        "controller/active/cluster/brokers.c", "command_for_call(c, call, &COMMAND(REGISTER_BROKER, register_broker, &registration), 1,\n"
         "                         answer_register);",
         """Weir__RegisterBrokerReply early = WEIR__REGISTER_BROKER_REPLY__INIT;
         uint8_t body[64];

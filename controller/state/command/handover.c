@@ -1,5 +1,5 @@
 /* The stages of a planned switch at the primary, and its arrival at the cluster that is restored from the
- * final state (docs/internals/archive.md, A80 to A83). controller/active/site_switch.c decides. */
+ * final state (docs/internals/archive.md, A80 to A83). controller/active/site/site_switch.c decides. */
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,5 +1,5 @@
 /* SITE: the cluster's claim and its fence (docs/internals/archive.md, A40 to A43). The active controller
- * decides in controller/active/site.c. */
+ * decides in controller/active/site/site.c. */
 #include <inttypes.h>
 #include <stdlib.h>
 

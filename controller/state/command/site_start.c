@@ -1,5 +1,5 @@
 /* SITE: a standby, and the steps by which a site starts over (docs/internals/archive.md, A70 to A75). The
- * active controller decides in controller/active/standby.c.
+ * active controller decides in controller/active/site/standby.c.
  *
  * Each change is made in shallow copies of the settings, which borrow from the command. */
 #include <inttypes.h>

@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 
-/* ---- rows into the core, as controller/active/leases.c does it ---- */
+/* ---- rows into the core, as controller/active/consumers/leases.c does it ---- */
 
 static void feed(struct world *w, struct lease_input input)
 {

@@ -1,4 +1,4 @@
-/* LEASE_SYNC and LEASE_CHECKPOINT on their way, and what controller/active/consumers.c does with them. */
+/* LEASE_SYNC and LEASE_CHECKPOINT on their way, and what controller/active/consumers/consumers.c does with them. */
 #include <stdlib.h>
 
 #include "controller/state/command/lease_start.h"

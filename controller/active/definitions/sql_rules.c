@@ -1,0 +1,139 @@
+#include "controller/active/definitions/sql_rules.h"
+
+#include "base/cleanup.h"
+#include "base/formats.h"
+#include "base/json_reader.h"
+#include "base/json_tree.h"
+#include "controller/active/health/flows.h"
+#include "controller/active/upgrade/breaks.h"
+#include "lib/analytics/fence.h"
+#include "proto/schema/command_version.h"
+
+#define SQL_KIND "sql"
+
+/* NULL: it is no JSON. */
+static const struct node *sql_json(struct bytes text, struct arena *arena)
+{
+    const struct node *tree = NULL;
+    return node_parse(arena, text, JSON_DEPTH_MAX, &tree, &(struct error){0}) == STATUS_OK ? tree
+                                                                                           : NULL;
+}
+
+static struct bytes sql_member(const struct node *object, const char *name)
+{
+    const struct node *member = node_get(object, name);
+    return member != NULL ? member->text : bytes_of("", 0);
+}
+
+static uint64_t sql_number(const struct node *object, const char *name, struct arena *arena)
+{
+    const uint8_t *text = arena_copy(arena, sql_member(object, name)).data;
+    return text != NULL ? strtoull((const char *)text, NULL, 10) : 0;
+}
+
+static bool has_old_sql(const struct node *body, struct arena *arena)
+{
+    return sql_member(body, "sql").size > 0 &&
+           sql_number(body, "revision", arena) < FORMAT_SQL_RULES;
+}
+
+static bool only_corrects(const struct controller *c, const Weir__DefinitionControl *in,
+                          const struct node *body, struct arena *arena)
+{
+    const struct node *old =
+        sql_json(definition_body(c, SQL_KIND, in->definition->name, arena, NULL), arena);
+    return in->action == WEIR__DEFINITION_CONTROL__ACTION__UPDATE && in->expected_version != 0 &&
+           in->definition->n_secrets == 0 && has_old_sql(old, arena) &&
+           bytes_equal(sql_without_fence(sql_member(old, "sql")),
+                       sql_without_fence(sql_member(body, "sql"))) &&
+           bytes_equal(sql_member(old, "api"), sql_member(body, "api")) &&
+           bytes_equal(sql_member(old, "registry"), sql_member(body, "registry"));
+}
+
+/* The weirctl of 1.3 writes a definition back without the members that it does not know. */
+static bool drops_dialect(const struct controller *c, const Weir__DefinitionControl *in,
+                          const struct node *body, struct arena *arena)
+{
+    const struct node *old =
+        sql_json(definition_body(c, SQL_KIND, in->definition->name, arena, NULL), arena);
+    return in->action == WEIR__DEFINITION_CONTROL__ACTION__UPDATE &&
+           sql_number(old, "keeps_standard", arena) > sql_number(body, "keeps_standard", arena) &&
+           bytes_equal(sql_member(old, "sql"), sql_member(body, "sql"));
+}
+
+enum status sql_rules_check(struct controller *c, enum rpc_role caller,
+                            const Weir__DefinitionControl *in, struct error *error)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    const Weir__Definition *row = in->definition;
+    const struct node *body = strcmp(row->kind, SQL_KIND) == 0 && row->body.len > 0
+                                  ? sql_json(bytes_of(row->body.data, row->body.len), &arena)
+                                  : NULL;
+    const bool is_newest = sql_number(body, "revision", &arena) >= FORMAT_SQL_RULES;
+    if (caller == RPC_ROLE_WORKER && !(is_newest && only_corrects(c, in, body, &arena))) {
+        return error_set(error, STATUS_DENIED, "workers do not change definitions");
+    }
+    if (is_newest && drops_dialect(c, in, body, &arena)) {
+        return error_set(error, STATUS_UNSUPPORTED,
+                         "this would change the application's dialect: use the weirctl of 2.0");
+    }
+    if (is_newest && !command_version_is_known(c, COMMAND_VERSION_9)) {
+        return error_set(
+            error, STATUS_UNSUPPORTED,
+            "new SQL gets rules that workers of 1.3 cannot run: first run weirctl upgrade finish, or store it with the weirctl of 1.3");
+    }
+    return arena.failed ? error_set(error, STATUS_NO_MEMORY, "out of memory") : STATUS_OK;
+}
+
+enum rules_verdict sql_rules_verdict(const struct controller *c, const Weir__Definition *row,
+                                     struct arena *arena, struct bytes *out_obstacle)
+{
+    const struct node *newest = NULL;
+    uint64_t newest_ms = UINT64_MAX;
+    struct worker_report from;
+    for (size_t at = 0; definitions_next_report(c, row->id, &at, &from);) {
+        const struct node *report = sql_json(from.body, arena);
+        if (from.age_ms < newest_ms && sql_number(report, "judged", arena) == row->version) {
+            newest = report;
+            newest_ms = from.age_ms;
+        }
+    }
+    *out_obstacle = sql_member(newest, "obstacle");
+    const uint64_t verdict = sql_number(newest, "verdict", arena);
+    return verdict <= VERDICT_HELD ? (enum rules_verdict)verdict : VERDICT_UNKNOWN;
+}
+
+static void add_sql_break(struct controller *c, const Weir__Definition *row, struct breaks *found)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    struct bytes why;
+    const enum rules_verdict verdict = sql_rules_verdict(c, row, &arena, &why);
+    if (verdict == VERDICT_HELD) {
+        breaks_add(
+            found, "SQL application", row->name,
+            "it will keep its old rules, and be a problem in health until you run weirctl sql upgrade or sql update, because %.*s",
+            (int)why.size, (const char *)why.data);
+    } else if (verdict == VERDICT_CHANGES) {
+        breaks_add(
+            found, "SQL application", row->name, "%s",
+            "it keeps its state, and its new rows may differ: see \"Corrections of SQL\" in the upgrade notes");
+    } else if (verdict == VERDICT_UNKNOWN &&
+               has_old_sql(sql_json(definition_body(c, SQL_KIND, row->name, &arena, NULL), &arena),
+                           &arena)) {
+        breaks_add(
+            found, "SQL application", row->name, "%s",
+            "no worker has checked yet whether its state carries over to the new rules: check again when every weir-analyst is upgraded and runs");
+    }
+}
+
+void sql_rules_breaks(struct controller *c, struct breaks *found)
+{
+    Weir__Definition *row = db_definition_next(c->db, SQL_KIND, "");
+    while (row != NULL && strcmp(row->kind, SQL_KIND) == 0) {
+        Weir__Definition *next = db_definition_next(c->db, row->kind, row->name);
+        add_sql_break(c, row, found);
+        weir__definition__free_unpacked(row, NULL);
+        row = next;
+    }
+    weir__definition__free_unpacked(row, NULL);
+}

@@ -1,0 +1,112 @@
+#include "controller/active/upgrade/breaks.h"
+
+#include "base/cleanup.h"
+#include "base/stream_name.h"
+#include "lib/delivery/spec/spec.h"
+#include "lib/iam/github.h"
+#include "lib/iam/rights/rights.h"
+
+static char *text_copy(struct arena *arena, const char *text)
+{
+    return (char *)(uintptr_t)arena_copy(arena, bytes_of_string(text)).data;
+}
+
+void breaks_add(struct breaks *found, const char *kind, const char *name, const char *format, ...)
+{
+    found->count++;
+    if (found->listed == BREAKS_LISTED_MAX || found->arena->failed) {
+        return;
+    }
+    Weir__UpgradeBreak entry = WEIR__UPGRADE_BREAK__INIT;
+    entry.code = text_copy(found->arena, found->code);
+    entry.kind = text_copy(found->arena, kind);
+    entry.name = text_copy(found->arena, name);
+    va_list arguments;
+    va_start(arguments, format);
+    entry.text = (char *)(uintptr_t)arena_format_list(found->arena, format, arguments).data;
+    va_end(arguments);
+    Weir__UpgradeBreak *stored = arena_take(found->arena, sizeof(*stored));
+    if (!found->arena->failed) {
+        *stored = entry;
+        found->list[found->listed++] = stored;
+    }
+}
+
+struct breaks breaks_find(struct controller *c, struct arena *arena)
+{
+    struct breaks found = {.arena = arena};
+    found.list = arena_take(arena, BREAKS_LISTED_MAX * sizeof(Weir__UpgradeBreak *));
+#define BREAK(name)     \
+    found.code = #name; \
+    name##_breaks(c, &found);
+#include "controller/active/upgrade/breaks.def"
+#undef BREAK
+    return found;
+}
+
+void compressed_encryption_breaks(struct controller *c, struct breaks *found)
+{
+    size_t count = 0;
+    const struct db_stream *const *streams = watch_streams(c->watch, &count);
+    for (size_t i = 0; i < count; i++) {
+        const Weir__StreamAttributes *a = watch_attributes(c->watch, streams[i]->id);
+        if (a != NULL && a->encrypted && streams[i]->state != DB_STREAM_DELETING &&
+            !stream_is_internal(streams[i]->name)) {
+            breaks_add(
+                found, "stream", streams[i]->name,
+                "unlike newly encrypted streams it stays compressed, so its sizes can reveal "
+                "something of its records. If the disks have room for it uncompressed, "
+                "set kinesis-compression = unencrypted on the brokers");
+        }
+    }
+}
+
+static void add_edge_delivery(struct controller *c, const char *name, const struct spec *spec,
+                              struct breaks *found)
+{
+    struct db_stream source;
+    const Weir__StreamAttributes *a =
+        db_stream_find(c->db, spec->source, &source) ? watch_attributes(c->watch, source.id) : NULL;
+    if (spec->metadata[0] != '\0') {
+        breaks_add(found, "delivery", name,
+                   "it will wait, because another cluster gets every record as it is; remove its "
+                   "--metadata with weirctl delivery update");
+    } else if (a != NULL && a->kafka != NULL) {
+        breaks_add(
+            found, "delivery", name,
+            "it will copy Kafka's keys, headers, create times and tombstones, and wait until "
+            "the cluster of target %s can take them; finish that cluster's upgrade first",
+            spec->target);
+    }
+}
+
+void edge_delivery_breaks(struct controller *c, struct breaks *found)
+{
+    struct spec *spec = arena_take(found->arena, sizeof(*spec));
+    Weir__Definition *row = spec == NULL ? NULL : db_definition_next(c->db, SPEC_KIND, "");
+    while (row != NULL && strcmp(row->kind, SPEC_KIND) == 0) {
+        AUTO(buf_release) struct buf body = {0};
+        if (db_definition_body_get(c->db, row->id, row->version, &body) &&
+            spec_parse(buf_bytes(&body), spec, &(struct error){0}) == STATUS_OK &&
+            spec->into[0] != '\0') {
+            add_edge_delivery(c, row->name, spec, found);
+        }
+        Weir__Definition *next = db_definition_next(c->db, SPEC_KIND, row->name);
+        weir__definition__free_unpacked(row, NULL);
+        row = next;
+    }
+    weir__definition__free_unpacked(row, NULL);
+}
+
+void github_trust_breaks(struct controller *c, struct breaks *found)
+{
+    const Weir__RightsRow *role;
+    for (size_t i = 0; (role = rights_at(rights_now(c), WEIR__RIGHTS_ROW__KIND__ROLE, i)) != NULL;
+         i++) {
+        if (iam_trusts_all_of_github(role->trust)) {
+            breaks_add(
+                found, "role", role->name, "%s",
+                "everybody on GitHub can assume it, so it will refuse GitHub's tokens; " IAM_GITHUB_ADVICE);
+        }
+    }
+}
