@@ -125,7 +125,7 @@ struct spec {
     enum spec_rotation rotation;
     bool no_ids;       /* documents get ids of the search service's own */
     bool envelopes;    /* to Splunk: the records are its events already */
-    uint64_t retry_ms; /* then what is refused goes to the backup; 0: it is tried for ever */
+    uint64_t retry_ms; /* then what is refused is rejected; 0: time alone rejects nothing */
     uint64_t ack_ms;   /* Splunk acknowledges within it; 0: 3 minutes */
     char attributes[SPEC_TEXT_BYTES];    /* of an HTTP endpoint: a header's JSON */
     char table_columns[SPEC_TEXT_BYTES]; /* of Redshift's COPY */
