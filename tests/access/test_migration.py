@@ -105,6 +105,8 @@ def test_what_ran_goes_on_and_nobody_gains(old):
     late = old.key("late")  # the rules of 1.3 still hold
     assert "may do nothing yet" in old.ctl("key create careful").stderr
     assert is_denied(old.key("careful", old.new).kinesis.list_streams)
+    keeper = admin.user(policy(["iam:CreateAccessKey", "weir:DescribeCluster"]))  # may neither see nor create the user
+    assert "secret access key" in old.ctl(f"key create {idle.name}", env=keeper.env).stdout
     assert IMPLIED not in old.policies(web) and "least_privilege" not in old.ctl("upgrade check", check=False).stdout
     old.finish()
     work()

@@ -328,13 +328,13 @@ static int create_user(struct program *program, const char *name, struct arena *
     return iam_ask(program, &form, arena, &root);
 }
 
-bool iam_try_create_user(const struct program *program, const char *name)
+unsigned iam_try_create_user(const struct program *program, const char *name)
 {
     AUTO(arena_release) struct arena arena = {0};
     struct form_text form = {0};
     const struct node *root;
     form_begin(&form, "Create", &(struct who){"User", "UserName", name}, "");
-    return ask_quietly(program, &form, &arena, &root) == 200;
+    return ask_quietly(program, &form, &arena, &root);
 }
 
 int iam_make_user(struct program *program, const char *name)

@@ -23,8 +23,9 @@ void form_begin(struct form_text *form, const char *before, const struct who *wh
  * they name. Without them the controllers create the user. Returns the exit code. */
 int iam_make_user(struct program *program, const char *name);
 
-/* Creates a user without policies, and prints nothing. False: it was not created. */
-bool iam_try_create_user(const struct program *program, const char *name);
+/* Creates a user without policies, and prints nothing. Returns the HTTP status of the answer,
+ * or 0 if there was none. */
+unsigned iam_try_create_user(const struct program *program, const char *name);
 
 /* weirctl iam allow. A dry run only checks the words: WHO, VERB and NAME. */
 int iam_allow(struct program *program, const char *const *words, bool is_dry_run);

@@ -64,16 +64,18 @@ int run_key_create(struct program *program, const char *const *words)
     if (made != EXIT_CODE_OK) {
         return made;
     }
-    if (would_get_full_access(program, words[0]) && !iam_try_create_user(program, words[0])) {
-        return program_fail(
-            program, WEIR_UNAVAILABLE,
-            "the user %s could not be created: try again, or give --no-policy to see why",
-            words[0]);
+    if (would_get_full_access(program, words[0])) {
+        /* After a refusal the user exists, or the controllers will not create it for this caller. */
+        unsigned http = iam_try_create_user(program, words[0]);
+        if (http != 200 && http != 403 && http != 409) {
+            return program_fail(program, WEIR_UNAVAILABLE,
+                                "the user %s could not be created: try again", words[0]);
+        }
     }
     enum weir_status status =
         weir_key_create(program->client, words[0], program->timeout_ms, &key, &error);
     /* The controllers create the user only for an administrator's certificate. */
-    if (status == WEIR_NOT_FOUND && iam_try_create_user(program, words[0])) {
+    if (status == WEIR_NOT_FOUND && iam_try_create_user(program, words[0]) == 200) {
         status = weir_key_create(program->client, words[0], program->timeout_ms, &key, &error);
     }
     if (status != WEIR_OK) {
