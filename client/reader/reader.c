@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "client/reader/confirm.h"
 #include "client/reader/decode.h"
 #include "client/reader/misrouted.h"
 #include "proto/wire/seqnum.h"
@@ -280,6 +281,36 @@ enum weir_status weir_reader_get_async(struct weir_reader *reader, uint32_t wait
     return WEIR_OK;
 }
 
+enum { CONFIRM_AFTER_MAX_MS = 1000 };
+
+static void on_confirm_after(struct net_mail *mail)
+{
+    struct weir_reader *reader = CONTAINER_OF(mail, struct weir_reader, confirm_mail);
+    uint32_t before_ms = reader->confirm_after_ms;
+    (void)pthread_mutex_lock(&reader->lock);
+    reader->confirm_after_ms = reader->wanted_confirm_after_ms;
+    reader->has_confirm_mail = false;
+    (void)pthread_mutex_unlock(&reader->lock);
+    if (reader->confirm_after_ms < before_ms && reader->asked == ASK_READ &&
+        reader->fetch == NULL) {
+        session_cancel(&reader->request); /* its reply leads to the next read */
+    }
+}
+
+void reader_set_confirm_after(struct weir_reader *reader, uint32_t ms)
+{
+    CHECK(reader->confirm_tip && ms <= CONFIRM_AFTER_MAX_MS);
+    (void)pthread_mutex_lock(&reader->lock);
+    bool has_mail = reader->has_confirm_mail;
+    reader->wanted_confirm_after_ms = ms;
+    reader->has_confirm_mail = true;
+    (void)pthread_mutex_unlock(&reader->lock);
+    if (!has_mail) {
+        reader->confirm_mail.run = on_confirm_after;
+        net_mailbox_send(reader->client->mailbox, &reader->confirm_mail);
+    }
+}
+
 static void got_for_waiter(struct weir_records *records, const struct weir_error *error,
                            void *context)
 {
@@ -470,8 +501,6 @@ NODISCARD static enum status take_end(struct weir_reader *reader,
     }
     return status;
 }
-
-enum { CONFIRM_AFTER_MAX_MS = 1000 };
 
 NODISCARD static enum status take_options(struct weir_reader *reader,
                                           const struct weir_reader_options *options,

@@ -106,6 +106,9 @@ struct weir_reader {
     uint64_t out_of_range, out_of_range_logged; /* user records that were left out */
     uint64_t misrouted;                         /* of those, for the next records_misrouted() */
     uint32_t confirm_after_ms;
+    struct net_mail confirm_mail;     /* of reader_set_confirm_after() */
+    uint32_t wanted_confirm_after_ms; /* under the lock */
+    bool has_confirm_mail;            /* ditto: it is on its way */
     struct coder own_coder, *coder;
     uint32_t stream, shard;
     uint64_t created_s;

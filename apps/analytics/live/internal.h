@@ -13,6 +13,8 @@ enum {
     QUEUE_MAX = 2,
     READ_WAIT_MS = 1000,
     IDLE_PAUSE_MS = 50,
+    REST_PAUSE_MS = 900, /* in its place at rest: see shards_pace() */
+    REST_ROUND_MS = 250, /* between two rounds at rest */
     SCHEMA_PAUSE_MS = 5, /* while a schema is on its way */
     IDLE_MARGIN_MS = 150,
     PROMISE_MARGIN_MS = 50,  /* by which clocks of brokers may differ: the next leader's counts */
@@ -71,6 +73,8 @@ struct live {
     const struct live_options *options;
     enum task_stage stage;
     uint32_t idle_ms;
+    bool is_at_rest;       /* see shards_pace() */
+    uint64_t last_news_ms; /* of a shard, other than that it is idle; by the steady clock */
     struct course course;
     struct sender *sender;               /* of STAGE_READ */
     uint64_t block_due_ms;               /* by the steady clock */
@@ -111,6 +115,9 @@ bool shards_begin(struct live *live);
 void shards_pass_time(struct live *live); /* for a task without input, by the cluster's clock */
 /* Waits for news up to `wait_ms`, and takes what arrived. False: live.error says why. */
 bool shards_take(struct live *live, uint32_t wait_ms);
+/* Behind a round. While no record comes and no row waits for a time, the task is at rest: it asks idle
+ * shards for their time only about once for each stored position. The first record ends that at once. */
+void shards_pace(struct live *live);
 /* Behind the last record of queue[0], and when a shard becomes idle. */
 bool shard_update(struct shard *shard);
 /* Behind the record of its lane. */

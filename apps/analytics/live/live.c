@@ -284,7 +284,10 @@ static bool tell_position(struct live *live, bool is_end)
 static bool step(struct live *live)
 {
     bool has_more = course_next(&live->course, false) != SIZE_MAX;
-    uint32_t wait_ms = course_is_at_limit(&live->course) ? live->idle_ms / 10 : live->idle_ms;
+    shards_pace(live);
+    uint32_t wait_ms = course_is_at_limit(&live->course)                   ? live->idle_ms / 10
+                       : live->is_at_rest && live->idle_ms < REST_ROUND_MS ? REST_ROUND_MS
+                                                                           : live->idle_ms;
     if (live->schemas.is_waiting) {
         clock_sleep_ms(live->schemas.trouble[0] != '\0' ? IDLE_PAUSE_MS : SCHEMA_PAUSE_MS);
     }
@@ -379,6 +382,7 @@ static bool init_course(struct live *live)
 enum weir_status live_run(const struct live_options *options, struct weir_error *error)
 {
     struct live live = {.options = options,
+                        .last_news_ms = clock_steady_ms(),
                         .stage = layout_stage(&options->part.layout, options->part.task),
                         .idle_ms =
                             options->idle_ms > IDLE_PAUSE_MS ? options->idle_ms : IDLE_PAUSE_MS};

@@ -9,6 +9,7 @@
 #include "apps/analytics/live/sized.h"
 #include "base/array.h"
 #include "base/clock.h"
+#include "client/reader/confirm.h"
 #include "client/reader/misrouted.h"
 
 /* ---- the client's thread ---- */
@@ -477,6 +478,9 @@ static bool take(struct shard *shard)
         weir_records_free(records);
         return live_fail(shard->live, shard->error.status, text);
     }
+    if (!records || records->count > 0 || records->ended) {
+        shard->live->last_news_ms = clock_steady_ms();
+    }
     if (!records) {
         return find_range(shard) && ask(shard);
     }
@@ -527,6 +531,29 @@ bool shards_take(struct live *live, uint32_t wait_ms)
     }
     (void)pthread_mutex_unlock(&live->lock);
     return is_good;
+}
+
+/* Tasks that exchange rows rest in their own way, by is_resting(). */
+static bool may_rest(const struct live *live)
+{
+    const struct course *course = &live->course;
+    return live->stage != STAGE_COMPUTE && !live->sender && !live->options->until_now &&
+           clock_steady_ms() >= live->last_news_ms + REST_AFTER_MS && !course->is_halting &&
+           !course_is_rebuilding(course) &&
+           task_next_time(course->task) > course->last + 2 * REST_PAUSE_MS;
+}
+
+void shards_pace(struct live *live)
+{
+    if (may_rest(live) == live->is_at_rest) {
+        return;
+    }
+    live->is_at_rest = !live->is_at_rest;
+    for (struct shard *s = live->shards; s; s = s->next) {
+        if (s->reader) {
+            reader_set_confirm_after(s->reader, live->is_at_rest ? REST_PAUSE_MS : live->idle_ms);
+        }
+    }
 }
 
 bool shards_are_at_tip(const struct live *live)

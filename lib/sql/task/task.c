@@ -187,7 +187,7 @@ static void tell_time(struct task *task, int64_t now)
     }
 }
 
-static int64_t next_time(const struct task *task)
+int64_t task_next_time(const struct task *task)
 {
     int64_t next = task->is_by_shard ? TIME_NEVER : errors_next_time(task->errors);
     for (size_t i = 0; i < task->plan->operator_count; i++) {
@@ -201,9 +201,9 @@ static int64_t next_time(const struct task *task)
 static void advance(struct task *task, int64_t now)
 {
     if (task->is_one_by_one) {
-        for (int64_t next = next_time(task);
+        for (int64_t next = task_next_time(task);
              next <= now && next != TIME_NEVER && !task->plan->flow.failed;
-             next = next_time(task)) {
+             next = task_next_time(task)) {
             task->plan->flow.now = next;
             if (!task->is_by_shard) {
                 errors_time(task->errors, next);

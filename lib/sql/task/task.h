@@ -116,6 +116,8 @@ void task_put_table(struct task *task, size_t number, struct bytes record);
 
 /* All records before `now_ms` are there: handles them, and ends the windows that end until then. */
 void task_settle(struct task *task, int64_t now_ms);
+/* The next time at which task_settle() has something to do without a record; INT64_MAX: none. */
+int64_t task_next_time(const struct task *task);
 
 /* Gives the rows of all records so far, since those of another shard follow. Without state, time may
  * then go back, and errors are counted in `tally`, which is that shard's own and borrowed. */
