@@ -16,6 +16,8 @@
 #include "apps/worker/turnstile.h"
 #include "base/cleanup.h"
 #include "base/crc32c.h"
+#include "base/minmax.h"
+#include "lib/delivery/spec/alternatives.h"
 #include "lib/process/memory.h"
 
 enum { LOOK_MS = 100, SMALL_MEMORY = 64 << 20, LARGE_PROCESSES_MAX = 2, REQUEST_BYTES = 1 << 20 };
@@ -34,9 +36,13 @@ static void init_turnstiles(void)
 struct evaluator {
     struct buf program;
     size_t expressions;
-    pid_t pid; /* 0: there is no process */
+    struct arena texts;             /* of the shortcuts */
+    struct alternatives *shortcuts; /* of each expression; NULL: one of them has none */
+    pid_t pid;                      /* 0: there is no process */
     int socket;
     const atomic_bool *stop; /* of the request under way; NULL: none */
+    struct bytes unread;     /* the rest of `received` */
+    uint8_t received[TALK_BUFFER_BYTES];
 };
 
 /* ---- the program ---- */
@@ -73,6 +79,22 @@ bool evaluator_fits(const struct evaluator *e, const struct spec *spec)
     size_t count = 0;
     return write_program(spec, &program, &count) == STATUS_OK &&
            bytes_equal(buf_bytes(&program), buf_bytes(&e->program));
+}
+
+/* False: out of memory. */
+static bool find_shortcuts(struct evaluator *e, const struct spec *spec)
+{
+    struct alternatives *all = arena_take(&e->texts, SPEC_KEYS_MAX * sizeof(*all));
+    bool has_all = all != NULL && spec->query[0] == '\0';
+    for (size_t i = 0, at = 0; has_all && i < spec->key_count; i++) {
+        const char *path = spec->keys[i].path;
+        if (spec->keys[i].is_expression) {
+            struct bytes text = arena_copy(&e->texts, bytes_of(path, strlen(path) + 1));
+            has_all = text.data != NULL && alternatives_parse((const char *)text.data, &all[at++]);
+        }
+    }
+    e->shortcuts = has_all ? all : NULL;
+    return !e->texts.failed;
 }
 
 /* ---- the process ---- */
@@ -144,21 +166,28 @@ static bool send_all(const struct evaluator *e, struct bytes from)
     return true;
 }
 
-static bool receive_all(const struct evaluator *e, void *to, size_t size)
+static bool receive_all(struct evaluator *e, void *to, size_t size)
 {
     uint8_t *at = to;
     while (size > 0) {
-        ssize_t got = wait_for(e, POLLIN) ? recv(e->socket, at, size, 0) : 0;
-        if (got <= 0) {
-            return false;
+        if (e->unread.size == 0) {
+            ssize_t got =
+                wait_for(e, POLLIN) ? recv(e->socket, e->received, sizeof(e->received), 0) : 0;
+            if (got <= 0) {
+                return false;
+            }
+            e->unread = bytes_of(e->received, (size_t)got);
         }
-        at += got;
-        size -= (size_t)got;
+        size_t part = (size_t)min_u64(size, e->unread.size);
+        memcpy(at, e->unread.data, part);
+        e->unread = bytes_of(e->unread.data + part, e->unread.size - part);
+        at += part;
+        size -= part;
     }
     return true;
 }
 
-static bool receive_text(const struct evaluator *e, struct arena *arena, struct bytes *out)
+static bool receive_text(struct evaluator *e, struct arena *arena, struct bytes *out)
 {
     uint8_t number[4];
     if (!receive_all(e, number, sizeof(number)) || get_u32(number) > TALK_TEXT_MAX) {
@@ -192,6 +221,7 @@ static enum status start(struct evaluator *e, bool is_large, struct error *error
                          strerror(result));
     }
     e->socket = both[0];
+    e->unread.size = 0;
     enum status status = talk_add(&program, buf_bytes(&e->program));
     if (status == STATUS_OK && send_all(e, buf_bytes(&program)) && receive_all(e, &answer, 1) &&
         receive_text(e, &arena, &why) && answer == TALK_DONE) {
@@ -212,8 +242,9 @@ static enum status start(struct evaluator *e, bool is_large, struct error *error
 enum status evaluator_new(const struct spec *spec, struct evaluator **out, struct error *error)
 {
     struct evaluator *e = calloc(1, sizeof(*e));
-    enum status status =
-        e == NULL ? STATUS_NO_MEMORY : write_program(spec, &e->program, &e->expressions);
+    enum status status = e == NULL || !find_shortcuts(e, spec)
+                             ? STATUS_NO_MEMORY
+                             : write_program(spec, &e->program, &e->expressions);
     status =
         status == STATUS_OK ? start(e, false, error) : error_set(error, status, "out of memory");
     if (status == STATUS_OK) {
@@ -229,13 +260,14 @@ void evaluator_free(struct evaluator *e)
     if (e != NULL) {
         (void)end(e);
         buf_release(&e->program);
+        arena_release(&e->texts);
         free(e);
     }
 }
 
 /* ---- records ---- */
 
-static bool receive_one(const struct evaluator *e, struct arena *arena, struct evaluated *out)
+static bool receive_one(struct evaluator *e, struct arena *arena, struct evaluated *out)
 {
     uint8_t answer = 0;
     struct bytes why;
@@ -317,23 +349,78 @@ static enum status take_turn(struct evaluator *e, struct job *job, struct error 
     return status == STATUS_OK ? status : error_set(error, status, "%s", status_text(status));
 }
 
-enum status evaluator_run(struct evaluator *e, const char *delivery,
-                          const struct evaluator_input *records, size_t count,
-                          const atomic_bool *stop, struct arena *arena, struct evaluated *out,
-                          struct error *error)
+static enum status run_job(struct evaluator *e, const char *delivery, struct job job,
+                           struct error *error)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
-    struct job job = {.records = records, .out = out, .count = count, .arena = arena};
     enum status status = STATUS_OK;
     (void)pthread_once(&once, init_turnstiles);
-    e->stop = stop;
     while (status == STATUS_OK && job.count > 0) {
         struct turnstile *turnstile = job.is_large ? &large_turnstile : &small_turnstile;
         struct turnstile_ticket ticket;
-        status = turnstile_enter(turnstile, &ticket, crc32c(0, delivery, strlen(delivery)), stop)
+        status = turnstile_enter(turnstile, &ticket, crc32c(0, delivery, strlen(delivery)), e->stop)
                      ? take_turn(e, &job, error)
                      : error_set(error, STATUS_CANCELLED, "cancelled");
         turnstile_leave(turnstile, &ticket);
     }
     return status;
+}
+
+/* False: jq must be asked. */
+static bool take_shortcuts(const struct evaluator *e, struct bytes record, struct arena *arena,
+                           struct evaluated *out)
+{
+    AUTO(arena_release) struct arena unescaped = {0};
+    size_t answer_bytes = 1;
+    for (size_t i = 0; i < e->expressions; i++) {
+        struct bytes value;
+        if (!alternatives_evaluate(&e->shortcuts[i], record, &unescaped, &value)) {
+            return false;
+        }
+        answer_bytes += sizeof(uint32_t) + value.size;
+        if (answer_bytes > TALK_KEYS_BYTES_MAX) {
+            return false;
+        }
+        out->values[i] = arena_copy(arena, value);
+    }
+    return !arena->failed;
+}
+
+/* The records that the shortcuts leave go to jq together. */
+static enum status run_with_shortcuts(struct evaluator *e, const char *delivery, struct job all,
+                                      struct error *error)
+{
+    AUTO(free_pointer) size_t *places = calloc(all.count, sizeof(*places));
+    AUTO(free_pointer) struct evaluator_input *records = calloc(all.count, sizeof(*records));
+    if (places == NULL || records == NULL) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    struct job rest = {.records = records, .arena = all.arena};
+    for (size_t i = 0; i < all.count; i++) {
+        if (!take_shortcuts(e, all.records[i].data, all.arena, &all.out[i])) {
+            places[rest.count] = i;
+            records[rest.count++] = all.records[i];
+        }
+    }
+    AUTO(free_pointer) struct evaluated *results = calloc(rest.count + 1, sizeof(*results));
+    if (results == NULL) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    rest.out = results;
+    enum status status = run_job(e, delivery, rest, error);
+    for (size_t i = 0; status == STATUS_OK && i < rest.count; i++) {
+        all.out[places[i]] = results[i];
+    }
+    return status;
+}
+
+enum status evaluator_run(struct evaluator *e, const char *delivery,
+                          const struct evaluator_input *records, size_t count,
+                          const atomic_bool *stop, struct arena *arena, struct evaluated *out,
+                          struct error *error)
+{
+    const struct job job = {.records = records, .out = out, .count = count, .arena = arena};
+    e->stop = stop;
+    return e->shortcuts != NULL && count > 0 ? run_with_shortcuts(e, delivery, job, error)
+                                             : run_job(e, delivery, job, error);
 }

@@ -3,7 +3,8 @@
  * processor or 256 MiB. One thread at a time. Blocks.
  *
  * Each shard has a process, so they get only 64 MiB, and those of one delivery take turns on the
- * cores. A record that needs more is tried again with the whole limit, two at a time in a worker. */
+ * cores. A record that needs more is tried again with the whole limit, two at a time in a worker.
+ * Records for which lib/delivery/spec/alternatives.h knows all keys are not sent to it. */
 #pragma once
 
 #include <stdatomic.h>

@@ -11,9 +11,10 @@
 #include "apps/delivery/evaluate/evaluate.h"
 #include "apps/delivery/evaluate/talk.h"
 #include "apps/delivery/record/reason.h"
+#include "base/check.h"
 #include "base/cleanup.h"
 
-enum { MEMORY = 256 * 1024 * 1024, SECONDS = 5, WHY_BYTES = 200, KEYS_BYTES_MAX = 16 * 1024 };
+enum { MEMORY = 256 * 1024 * 1024, SECONDS = 5, WHY_BYTES = 200, SIGNAL_STACK_BYTES = 64 * 1024 };
 
 enum status talk_add(struct buf *to, struct bytes text)
 {
@@ -37,16 +38,45 @@ static bool read_all(void *to, size_t size)
     return true;
 }
 
-static bool write_all(const struct buf *from)
+static bool write_all(const uint8_t *from, size_t size)
 {
-    for (size_t at = 0; at < from->size;) {
-        ssize_t done = write(STDIN_FILENO, from->data + at, from->size - at);
+    for (size_t at = 0; at < size;) {
+        ssize_t done = write(STDIN_FILENO, from + at, size - at);
         if (done <= 0) {
             return false;
         }
         at += (size_t)done;
     }
     return true;
+}
+
+/* Answers that are not sent yet. */
+static uint8_t unsent[TALK_BUFFER_BYTES];
+static volatile sig_atomic_t unsent_size;
+
+static bool send_answers(void)
+{
+    size_t size = (size_t)unsent_size;
+    unsent_size = 0;
+    return write_all(unsent, size);
+}
+
+static bool add_answer(const struct buf *answer)
+{
+    CHECK(answer->size <= sizeof(unsent));
+    if ((size_t)unsent_size + answer->size > sizeof(unsent) && !send_answers()) {
+        return false;
+    }
+    memcpy(unsent + unsent_size, answer->data, answer->size);
+    unsent_size += (sig_atomic_t)answer->size;
+    return true;
+}
+
+/* The worker blames the first record that has no answer. */
+static void send_answers_and_end(int number)
+{
+    (void)send_answers();
+    (void)raise(number);
 }
 
 static bool read_number(uint32_t *out)
@@ -85,14 +115,26 @@ static void limit_all(void)
     (void)setrlimit(RLIMIT_DATA, &memory);
     (void)setrlimit(RLIMIT_NOFILE, &files);
     (void)setrlimit(RLIMIT_CORE, &none);
+}
 
-    /* The thread that started us may block all signals, and the mask is inherited. The others stay
-     * blocked: a record must not be blamed for a Ctrl-C. */
-    sigset_t profiling;
-    (void)sigemptyset(&profiling);
-    (void)sigaddset(&profiling, SIGPROF);
-    (void)signal(SIGPROF, SIG_DFL);
-    (void)sigprocmask(SIG_UNBLOCK, &profiling, NULL);
+/* Those by which a record ends the process: its time is over, or jq has run out of memory or stack.
+ *
+ * The thread that started us may block all signals, and the mask is inherited. The others stay
+ * blocked: a record must not be blamed for a Ctrl-C. */
+static void catch_signals(void)
+{
+    static const int numbers[] = {SIGPROF, SIGABRT, SIGSEGV};
+    static uint8_t stack[SIGNAL_STACK_BYTES];
+    const struct sigaction action = {.sa_handler = send_answers_and_end,
+                                     .sa_flags = (int)(SA_RESETHAND | SA_ONSTACK)};
+    sigset_t caught;
+    (void)sigaltstack(&(stack_t){.ss_sp = stack, .ss_size = sizeof(stack)}, NULL);
+    (void)sigemptyset(&caught);
+    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
+        (void)sigaction(numbers[i], &action, NULL);
+        (void)sigaddset(&caught, numbers[i]);
+    }
+    (void)sigprocmask(SIG_UNBLOCK, &caught, NULL);
 }
 
 /* ---- answers ---- */
@@ -105,6 +147,12 @@ static enum status refuse(const char *why, struct buf *out)
     return status == STATUS_OK ? talk_add(out, bytes_of(why, length)) : status;
 }
 
+static bool may_hold_numbers(jv value)
+{
+    jv_kind kind = jv_get_kind(value);
+    return kind == JV_KIND_NUMBER || kind == JV_KIND_ARRAY || kind == JV_KIND_OBJECT;
+}
+
 /* jq 1.7 keeps a number as it was written, 1.6 as a double. Names of partitions must not depend on
  * the worker's version of it, so all become doubles. Takes the value. */
 static jv with_doubles(jv value) /* NOLINT(misc-no-recursion): jq's parser limits the depth */
@@ -115,18 +163,38 @@ static jv with_doubles(jv value) /* NOLINT(misc-no-recursion): jq's parser limit
         jv_free(value);
         return jv_number(number);
     }
-    if (kind != JV_KIND_ARRAY && kind != JV_KIND_OBJECT) {
-        return value;
+    if (kind == JV_KIND_ARRAY) {
+        for (int i = jv_array_length(jv_copy(value)); i-- > 0;) {
+            jv element = jv_array_get(jv_copy(value), i);
+            value = jv_array_set(value, i, jv_null()); /* so that the element is not copied */
+            value = jv_array_set(value, i, with_doubles(element));
+        }
     }
-    jv keys = jv_keys_unsorted(jv_copy(value));
-    int count = jv_array_length(jv_copy(keys));
-    for (int i = 0; i < count; i++) {
-        jv key = jv_array_get(jv_copy(keys), i);
-        jv member = with_doubles(jv_get(jv_copy(value), jv_copy(key)));
-        value = jv_set(value, key, member);
+    for (int i = kind == JV_KIND_OBJECT ? jv_object_iter(value) : 0;
+         kind == JV_KIND_OBJECT && jv_object_iter_valid(value, i) != 0;
+         i = jv_object_iter_next(value, i)) {
+        jv member = jv_object_iter_value(value, i);
+        if (!may_hold_numbers(member)) {
+            jv_free(member);
+            continue;
+        }
+        jv key = jv_object_iter_key(value, i);
+        value = jv_object_set(value, jv_copy(key), jv_null());
+        value = jv_object_set(value, key, with_doubles(member));
     }
-    jv_free(keys);
     return value;
+}
+
+/* Else with_doubles() changes nothing. */
+static bool keeps_numbers_as_written(void)
+{
+    static enum { UNKNOWN, KEEPS, CONVERTS } way;
+    if (way == UNKNOWN) {
+        jv text = jv_dump_string(jv_parse("1.0"), 0);
+        way = strcmp(jv_string_value(text), "1") == 0 ? CONVERTS : KEEPS;
+        jv_free(text);
+    }
+    return way == KEEPS;
 }
 
 /* A text, number or bool as a text; of anything else "". Takes the value. */
@@ -156,7 +224,7 @@ static enum status add_values(jv values, struct buf *out)
         jv_free(one);
     }
     jv_free(values);
-    if (out->size > KEYS_BYTES_MAX) { /* the worker keeps those of many records */
+    if (out->size > TALK_KEYS_BYTES_MAX) {
         out->size = 0;
         return refuse("The partition keys exceed the limit of 16 KiB", out);
     }
@@ -184,7 +252,8 @@ static enum status evaluate(jq_state *jq, uint64_t arrival_ms, struct bytes reco
         return refuse("Non JSON record provided", out);
     }
     jv arrival = jv_array_append(jv_array(), jv_number((double)arrival_ms / 1000));
-    jq_start(jq, jv_array_append(arrival, with_doubles(value)), 0);
+    value = keeps_numbers_as_written() ? with_doubles(value) : value;
+    jq_start(jq, jv_array_append(arrival, value), 0);
     jv result = jq_next(jq);
     return jv_get_kind(result) == JV_KIND_ARRAY
                ? add_values(result, out)
@@ -231,7 +300,7 @@ static bool begin(jq_state *jq, struct buf *text, struct buf *out)
                          : why.size == 0 ? refuse("jq cannot compile the expression", out)
                                          : refuse((const char *)why.data, out);
     status = good && status == STATUS_OK ? talk_add(out, bytes_of("", 0)) : status;
-    return status == STATUS_OK && write_all(out) && good;
+    return status == STATUS_OK && write_all(out->data, out->size) && good;
 }
 
 /* A request is read as a whole before any of it is answered, so that neither side waits to write. */
@@ -248,23 +317,26 @@ static bool serve(jq_state *jq, struct buf *text, struct buf *out)
         }
     }
     struct reader records = reader_of(buf_bytes(&all));
+    limit_time(SECONDS);
     for (uint32_t i = 0; i < count; i++) {
         struct reader arrival = reader_of(reader_take(&records, reader_u32(&records)));
         struct bytes record = reader_take(&records, reader_u32(&records));
-        limit_time(SECONDS);
         enum status status = evaluate(jq, reader_u64(&arrival), record, out);
-        limit_time(0);
-        if (status != STATUS_OK || !write_all(out)) {
+        limit_time(SECONDS); /* of the next record, and before that can be blamed */
+        if (status != STATUS_OK || !add_answer(out)) {
+            (void)send_answers();
             return false;
         }
     }
-    return true;
+    limit_time(0);
+    return send_answers();
 }
 
 int evaluator_main(void)
 {
     struct buf text = {0}, out = {0};
     limit_all();
+    catch_signals();
     jq_state *jq = jq_init();
     bool good = jq != NULL && begin(jq, &text, &out);
     while (good) {

@@ -11,7 +11,11 @@
 #include "base/bytes.h"
 
 enum talk_answer { TALK_DONE = 1, TALK_REFUSED = 2 };
-enum { TALK_TEXT_MAX = 64 * 1024 * 1024 };
+enum {
+    TALK_TEXT_MAX = 64 * 1024 * 1024,
+    TALK_KEYS_BYTES_MAX = 16 * 1024, /* of an answer: the worker keeps those of many records */
+    TALK_BUFFER_BYTES = 32 * 1024,   /* answers travel together, up to this size */
+};
 
 /* A text behind its size. */
 NODISCARD enum status talk_add(struct buf *to, struct bytes text);
