@@ -99,18 +99,19 @@ LAYERS = {
     "controller/core/balance": "controller/core/election",
     "controller/core/moves": "controller/core/election controller/core",
     "controller/core/scaling": "controller/core",
+    "controller/core/site": "lib/archive proto/schema",
     "controller/raft": "proto/rpc proto/net proto/schema",
     "controller/state/secret": "",
     "controller/state/db": "lib/access lib/team lib/usage lib/archive lib/dynamodb proto/schema",
     "controller/state": "lib/access controller/state/db controller/core/election controller/core/moves controller/core proto/schema",
     "controller/state/command": "lib/team lib/identity lib/flow lib/iam lib/access lib/archive lib/delivery/spec lib/dynamodb proto/wire proto/schema "
                                 "lib/iam/rights controller/state/db controller/core/coordinator controller/core/lease controller/core/moves controller/core "
-                                "controller/state lib/kafka_topic lib/usage proto/route",
+                                "controller/core/site controller/state lib/kafka_topic lib/usage proto/route",
     "controller/state/watch": "proto/schema controller/state/db controller/core/moves",
     "controller/context": "lib/access lib/delivery/spec proto/net proto/schema controller/state/command controller/raft lib/iam lib/iam/rights proto/route "
                           "controller/state controller/state/db controller/core controller/core/scaling controller/state/watch",
     "controller/active": "lib/identity lib/risk lib/access lib/delivery/spec lib/archive lib/iam lib/iam/rights lib/dynamodb proto/wire proto/net proto/schema "
-                         "controller/core/balance controller/core/coordinator controller/state/command "
+                         "controller/core/balance controller/core/coordinator controller/core/site controller/state/command "
                          "controller/state/db lib/usage lib/analytics lib/team lib/oidc lib/kafka_topic proto/route "
                          "controller/context controller/core/election controller/core controller/core/lag controller/core/lease "
                          "controller/core/moves controller/state controller/core/scaling controller/state/secret lib/delivery/spec lib/flow "
@@ -135,7 +136,7 @@ LAYERS = {
     "client/examples": "",
     "client/python/native": "",
     "lib/function": "lib/delivery/event lib/objects",
-    "apps/status": "lib/kafka_topic lib/risk client/admin lib/delivery/spec lib/flow proto/schema",
+    "apps/status": "lib/archive lib/kafka_topic lib/risk client/admin lib/delivery/spec lib/flow proto/schema",
     "apps/worker": "client/admin lib/flow proto/schema client/handle lib/aws lib/delivery/spec lib/process",
     "apps/rejected": "client/admin client/handle lib/flow proto/schema",
     "apps/registry": "client/admin lib/delivery/spec lib/serde proto/schema",
@@ -157,7 +158,7 @@ PARTS = {
                      "apps/analytics/live lib/kafka_batch proto/codec proto/wire "
                      "apps/analytics/snapshots apps/analytics/stated apps/registry apps/rejected client/admin lib/function lib/record lib/serde proto/schema "
                      "client/consumer client/handle client/producer client/queue client/reader",
-    "apps/console": "apps/rejected lib/access "
+    "apps/console": "apps/rejected lib/access lib/archive "
                     "apps/analytics/definition apps/cli/common apps/cli/data apps/cli/stream apps/status lib/aws lib/delivery/* lib/http lib/iam "
                     "client/admin lib/objects lib/oidc lib/process lib/topics proto/net proto/schema lib/gzip lib/record",
     "apps/cli": "lib/flow lib/access lib/analytics lib/archive apps/status lib/topics lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec "

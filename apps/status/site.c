@@ -8,6 +8,7 @@
 #include "apps/status/standby.h"
 #include "base/date.h"
 #include "client/admin/whole.h"
+#include "lib/archive/role.h"
 #include "proto/schema/site_rules.h"
 
 enum { SITE_NAMES_BYTES = 64 }; /* of one kind in a sentence */
@@ -68,16 +69,7 @@ static Weir__Site__Fence site_fence_of(const Weir__ArchiveStatus *status)
 
 const char *site_role_name(const Weir__ArchiveStatus *status)
 {
-    Weir__Site__Fence fence = site_fence_of(status);
-    if (status->own_report != NULL) {
-        return standby_role_name(status->own_report);
-    }
-    return fence == SITE_FENCE(REPLACED)                         ? "replaced"
-           : fence == SITE_FENCE(STARTING)                       ? "starting"
-           : fence == SITE_FENCE(SWITCHING)                      ? "switching"
-           : fence != SITE_FENCE(OPEN)                           ? "behind"
-           : site_is_unconfirmed(status->site, status->settings) ? "restored"
-                                                                 : "primary";
+    return site_shown_role(status->site, status->settings).name;
 }
 
 void site_role_text(const Weir__ArchiveStatus *status, char out[SITE_TEXT_BYTES])

@@ -5,20 +5,10 @@
 
 #include "apps/status/rules.h"
 #include "base/date.h"
+#include "lib/archive/ready.h"
 #include "proto/schema/site_rules.h"
 
 #define SITE_STATUS_COMMAND "weirctl site status"
-
-bool standby_is_silent(const Weir__ArchiveStatus *status, const Weir__SiteReport *report)
-{
-    return report->role != SITE_ROLE(PRIMARY) && status->time_ms > report->silent_ms;
-}
-
-static bool standby_is_ready(const Weir__ArchiveStatus *status, const Weir__SiteReport *report)
-{
-    return report->role == SITE_ROLE(STANDBY) && !standby_is_silent(status, report) &&
-           report->obstacle[0] == '\0';
-}
 
 /* ---- words ---- */
 
@@ -34,11 +24,16 @@ void standby_state_text(const Weir__ArchiveStatus *status, const Weir__SiteRepor
                         char out[SITE_TEXT_BYTES])
 {
     char age[SITE_TEXT_BYTES];
-    if (standby_is_silent(status, report)) {
+    const struct readiness readiness = standby_readiness(status, report);
+    if ((readiness.troubles & STANDBY_SILENT) != 0) {
         judge_duration(status->time_ms - report->time_ms, age);
         (void)snprintf(out, SITE_TEXT_BYTES, "it has not looked at the store for %.40s", age);
-    } else if (report->obstacle[0] != '\0') {
-        (void)snprintf(out, SITE_TEXT_BYTES, "not ready: %.300s", report->obstacle);
+    } else if (!readiness.can_take_over) {
+        (void)snprintf(out, SITE_TEXT_BYTES, "not ready: %.300s",
+                       (readiness.troubles & STANDBY_OBSTACLE) != 0 ? report->obstacle
+                                                                    : readiness.why);
+    } else if (readiness.troubles != 0 && report->role == SITE_ROLE(STANDBY)) {
+        (void)snprintf(out, SITE_TEXT_BYTES, "not ready for a switch: %.280s", readiness.why);
     } else {
         (void)snprintf(out, SITE_TEXT_BYTES, "%s",
                        report->role == SITE_ROLE(STANDBY) ? "ready to take over"
@@ -93,8 +88,9 @@ static void standby_write_report(const Weir__ArchiveStatus *status, const char *
     json_string(json, "role", standby_role_name(report));
     standby_state_text(status, report, text);
     json_string(json, "state", text);
-    json_bool(json, "is_ready", standby_is_ready(status, report));
-    json_bool(json, "is_silent", standby_is_silent(status, report));
+    unsigned troubles = standby_readiness(status, report).troubles;
+    json_bool(json, "is_ready", troubles == 0);
+    json_bool(json, "is_silent", (troubles & STANDBY_SILENT) != 0);
     json_bool(json, "is_behind", report->is_behind);
     json_bool(json, "is_too_old", report->is_too_old);
     json_string(json, "obstacle", report->obstacle);
@@ -134,7 +130,11 @@ static void judge_standby(struct judge *judge, const Weir__ArchiveStatus *status
 {
     char text[SITE_TEXT_BYTES];
     const char *name = report->name;
-    if (standby_is_silent(status, report)) {
+    const struct readiness readiness = standby_readiness(status, report);
+    if ((readiness.troubles & STANDBY_UNREAD) != 0) {
+        return; /* a finding about the archive's workers names the cause */
+    }
+    if ((readiness.troubles & STANDBY_SILENT) != 0) {
         judge_duration(status->time_ms - report->time_ms, text);
         judge_add(
             judge, ABOUT(CODE(standby_silent), "cluster", "", SITE_STATUS_COMMAND), severity,
@@ -142,16 +142,20 @@ static void judge_standby(struct judge *judge, const Weir__ArchiveStatus *status
             "the standby %s has not reported for %s", name, text);
         return;
     }
-    if (report->is_too_old) {
+    if ((readiness.troubles & STANDBY_TOO_OLD) != 0) {
         judge_add(judge, ABOUT(CODE(standby_too_old), "cluster", "", SITE_STATUS_COMMAND), severity,
                   "upgrade the standby, and in future upgrade it first",
                   "the standby %s runs release %s, and the primary %s", name, report->release,
                   report->primary_release);
     }
-    if (report->obstacle[0] != '\0') {
+    if (!readiness.can_take_over) {
         judge_add(judge, ABOUT(CODE(standby_not_ready), "cluster", "", SITE_STATUS_COMMAND),
                   severity, "remove the cause: the standby checks again by itself",
                   "the standby %s could not take over: %s", name, report->obstacle);
+    } else if (readiness.troubles == STANDBY_OTHER_LINE) {
+        judge_add(judge, ABOUT(CODE(standby_not_ready), "cluster", "", SITE_STATUS_COMMAND),
+                  severity, "wait: the standby looks for a newer line with each check of a state",
+                  "the standby %s is not ready for a switch: %s", name, readiness.why);
     }
     if (report->is_behind) {
         judge_duration(report->behind_ms, text);

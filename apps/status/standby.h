@@ -16,5 +16,3 @@ void standby_write(const Weir__ArchiveStatus *status, struct json *json);
 
 /* At a standby its own report, and at a primary those of its standbys. */
 void judge_standbys(struct judge *judge, const Weir__ArchiveStatus *status);
-/* That site has stopped looking at the store, so the rest of its report may be outdated. */
-bool standby_is_silent(const Weir__ArchiveStatus *status, const Weir__SiteReport *report);

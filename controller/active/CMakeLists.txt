@@ -23,4 +23,4 @@ weir_library(controller_active
             health/flows_readers.c health/flows_topics.c health/rejected.c
             upgrade/versions.c upgrade/breaks.c upgrade/rights_breaks.c
     LINK lib_kafka_topic oidc_fetch identity lib_team risk flow delivery_spec archive delivery_spec controller_context controller_core_balance controller_core_election controller_core controller_core_coordinator controller_core_lag controller_core_lease controller_core_moves
-         controller_state controller_core_scaling controller_state_secret iam_rights usage dynamodb proto_wire proto_net proto_route proto_schema base)
+         controller_state controller_core_scaling controller_core_site controller_state_secret iam_rights usage dynamodb proto_wire proto_net proto_route proto_schema base)

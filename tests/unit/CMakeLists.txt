@@ -72,6 +72,9 @@ weir_test_needs(broker/cluster/repair/retention SOURCES broker/cluster/repair/re
 weir_test_needs(broker/cluster/repair/scrub SOURCES broker/cluster/repair/scrub.c broker/cluster/repair/scrub_state.c)
 
 weir_test_needs(controller/state/command LINK controller_state_command SOURCES unit/lib/dynamodb/item.c)
+weir_test_needs(controller/state/command/site ALONE LINK controller_state_command SOURCES support/site_rig.c WRAP db_event)
+set_source_files_properties(controller/state/command/site_test.c PROPERTIES
+    COMPILE_DEFINITIONS RECORDED="${CMAKE_CURRENT_SOURCE_DIR}/controller/state/command/site_1.3.txt")
 weir_test_needs(controller/state/db LINK controller_state_command PkgConfig::SQLITE SOURCES unit/controller/state/command/script.c)
 weir_test_needs(controller/state/watch LINK controller_state_watch controller_state_command SOURCES unit/controller/state/command/script.c)
 weir_test_needs(controller/raft/backup ALONE LINK controller_raft controller_server)

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "client/admin/admin.h"
 #include "lib/archive/location.h"
+#include "lib/archive/ready.h"
 #include "proto/schema/site_rules.h"
 
 enum {
@@ -144,7 +145,7 @@ static bool site_follows(const Weir__ArchiveStatus *status, const void *context,
     bool is_final = *until_ms != 0 && clock_steady_ms() > *until_ms;
     (void)error_set(progress, is_final ? STATUS_UNAVAILABLE : STATUS_BUSY,
                     "this cluster is a standby, but could not take over: %s", own->obstacle);
-    return own->obstacle[0] == '\0';
+    return standby_readiness(status, own).can_take_over;
 }
 
 static bool site_is_forgotten(const Weir__ArchiveStatus *status, const void *context,

@@ -7,6 +7,7 @@
 #include "apps/status/archive.h"
 #include "apps/status/standby.h"
 #include "client/admin/whole.h"
+#include "lib/archive/ready.h"
 #include "proto/schema/site_rules.h"
 
 static void site_print_following(const Weir__ArchiveStatus *status, const Weir__SiteReport *report)
@@ -16,7 +17,7 @@ static void site_print_following(const Weir__ArchiveStatus *status, const Weir__
         text_duration(report->behind_ms, behind);
         (void)printf("follows      line %016" PRIx64 ", of release %s\n", report->line,
                      report->primary_release);
-        if (standby_is_silent(status, report)) {
+        if ((standby_readiness(status, report).troubles & STANDBY_OUTDATED) != 0) {
             (void)printf("behind       not known\n");
         } else {
             (void)printf("behind       a takeover would lose at most the last %s\n", behind);

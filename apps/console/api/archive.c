@@ -4,9 +4,9 @@
 
 #include "apps/console/api/shared.h"
 #include "apps/status/site.h"
-#include "base/clock.h"
 #include "base/stream_name.h"
 #include "client/admin/whole.h"
+#include "lib/archive/ready.h"
 
 static void write_cluster(struct call *call, const struct weir_archive *archive)
 {
@@ -45,30 +45,28 @@ static void write_stream(const struct weir_archive *archive,
     json_object_end(json);
 }
 
-static const char *standby_trouble(const Weir__SiteReport *report, uint64_t now_ms)
+static const char *standby_trouble(const Weir__ArchiveStatus *status,
+                                   const Weir__SiteReport *report)
 {
-    if (report->role != WEIR__SITE_REPORT__ROLE__STANDBY) {
-        return "";
-    }
-    return report->time_ms == 0 || now_ms >= report->silent_ms ? "it is silent"
-           : report->is_too_old                                ? "its release is too old"
-           : report->obstacle[0] != '\0'                       ? report->obstacle
-           : report->is_behind                                 ? "it is behind"
-                                                               : "";
+    const struct readiness readiness = standby_readiness(status, report);
+    return report->role != WEIR__SITE_REPORT__ROLE__STANDBY ? ""
+           : readiness.troubles == 0 && report->is_behind   ? "it is behind"
+                                                            : readiness.why;
 }
 
-static void write_standby(const Weir__SiteReport *report, bool is_this_site, struct json *json)
+static void write_standby(const Weir__ArchiveStatus *status, const Weir__SiteReport *report,
+                          struct json *json)
 {
     static const char *const roles[] = {"standby", "drill", "taking over", "primary"};
     json_object_begin(json, NULL);
     json_string(json, "name", report->name);
-    json_bool(json, "is_this_site", is_this_site);
+    json_bool(json, "is_this_site", report == status->own_report);
     json_string(json, "role",
                 roles[report->role <= WEIR__SITE_REPORT__ROLE__PRIMARY ? report->role : 0]);
     json_string(json, "release", report->release);
     json_figure(json, "seen_ms", report->time_ms != 0 ? (double)report->time_ms : UNKNOWN);
     json_figure(json, "behind_ms", report->line != 0 ? (double)report->behind_ms : UNKNOWN);
-    json_nonempty(json, "trouble", standby_trouble(report, clock_unix_ms()));
+    json_nonempty(json, "trouble", standby_trouble(status, report));
     if (report->drill != NULL && report->drill->took_ms != 0) {
         json_object_begin(json, "drill");
         json_number(json, "time_ms", report->drill->time_ms);
@@ -84,10 +82,10 @@ static void write_sites(const Weir__ArchiveStatus *status, struct json *json)
     json_string(json, "role", site_role_name(status));
     json_array_begin(json, "standbys");
     if (status->own_report != NULL) {
-        write_standby(status->own_report, true, json);
+        write_standby(status, status->own_report, json);
     }
     for (size_t i = 0; i < status->n_reports; i++) {
-        write_standby(status->reports[i], false, json);
+        write_standby(status, status->reports[i], json);
     }
     json_array_end(json);
 }

@@ -133,31 +133,24 @@ static void switch_survey_shards(const struct controller *c, struct handover_fac
     }
 }
 
-/* NULL: it is. */
-static const char *switch_why_standby_is_not_ready(const struct controller *c, const char *name)
+/* NULL: it is, by the same reports as weirctl site status has. */
+static const char *switch_why_standby_is_not_ready(const struct controller *c, const char *name,
+                                                   bool reads_store)
 {
-    const Weir__SiteReport *report = standby_report(c, name);
-    if (standby_survey(c, &(uint64_t){0}) == NULL) {
-        return "the active controller has not read the standbys' reports yet: retry";
+    AUTO(arena_release) struct arena arena = {0};
+    Weir__ArchiveStatus status = WEIR__ARCHIVE_STATUS__INIT;
+    standby_describe(c, &arena, &status);
+    for (size_t i = 0; i < status.n_reports; i++) {
+        const Weir__SiteReport *report = status.reports[i];
+        if (strcmp(report->name, name) == 0 && report->role != SITE_ROLE(PRIMARY)) {
+            const struct readiness readiness = standby_judge(&status, report, reads_store);
+            return readiness.troubles != 0 ? readiness.why : NULL;
+        }
     }
-    if (report == NULL || report->role == SITE_ROLE(PRIMARY)) {
-        return "no standby of that name has reported yet: weirctl site status lists the standbys";
-    }
-    if (report->role != SITE_ROLE(STANDBY)) {
-        return "it runs a drill, or is taking over: see weirctl site status";
-    }
-    if (controller_clock_ms(c) > report->silent_ms) {
-        return "it has not reported lately, or this site cannot read the store: see weirctl health";
-    }
-    if (report->obstacle[0] != '\0') {
-        return report->obstacle;
-    }
-    if (report->is_too_old) {
-        return "it runs an older release: upgrade it first";
-    }
-    return report->line != archive_settings(c)->line
-               ? "it does not follow this site's line yet: retry"
-               : NULL;
+    return !reads_store ? "no weir-archivist reaches the store: see weirctl archive status"
+           : standby_survey(c, &(uint64_t){0}) == NULL
+               ? "the active controller has not read the standbys' reports yet: retry"
+               : "no standby of that name has reported yet: weirctl site status lists the standbys";
 }
 
 static struct handover_facts switch_gather(const struct controller *c,
@@ -169,7 +162,8 @@ static struct handover_facts switch_gather(const struct controller *c,
         .stage_ms = controller_now(c) - s->stage_began_ms,
         .fenced_ms = controller_now(c) - s->fenced_ms,
         .is_inherited = handover->id == s->inherited_id,
-        .standby_is_ready = switch_why_standby_is_not_ready(c, handover->to) == NULL,
+        /* A switch under way outlasts a short failure of the store. */
+        .standby_is_ready = switch_why_standby_is_not_ready(c, handover->to, true) == NULL,
         .workers_rest = switch_workers_rest(c),
         .has_consumers = db_application_count(c->db) > 0 || db_kafka_totals(c->db).groups > 0,
         .state_is_stored = archive_state_index(c) >= s->stage_index};
@@ -301,14 +295,11 @@ static const char *switch_obstacle(const struct controller *c, const Weir__SiteS
         (settings->site->is_restored && !site_has_claimed(settings))) {
         return "the cluster is not the primary yet: see weirctl site status";
     }
-    if (!archive_has_working_worker(c)) {
-        return "no weir-archivist reaches the store: see weirctl archive status";
-    }
     if (!in->accept_loss && switch_has_unarchived(c)) {
         return "what weirctl site status names as unprotected would be empty at the other site: "
                "archive it, or pass --accept-loss";
     }
-    return switch_why_standby_is_not_ready(c, in->to);
+    return switch_why_standby_is_not_ready(c, in->to, archive_has_working_worker(c));
 }
 
 static void switch_answer(struct controller *c, struct session_call *call, struct bytes body)

@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/minmax.h"
 #include "base/random.h"
+#include "controller/core/site/site.h"
 #include "controller/state/secret/secret.h"
 #include "lib/archive/site_name.h"
 #include "lib/delivery/spec/target.h"
@@ -20,8 +21,6 @@ enum {
     STANDBY_PASS_MS = 1500,     /* a worker with an error leaves its turn to others for so long */
     STANDBY_BROKERS_MS = 30000, /* a restore waits at most so long for the site's brokers */
     STANDBY_HEARD_MS = 3000,
-    STANDBY_GIVEN_UP_MAX = 16,
-    STANDBY_CLAIM_STEP = 2, /* the number between is for the second claim of a takeover under way */
 };
 
 struct standby {
@@ -129,18 +128,8 @@ static void standby_choose(struct controller *c, const Weir__SiteStart *offer, c
     const Weir__Site *site = settings->site;
     Weir__SiteStart start = *site->next;
     Weir__SiteHome home = offer == NULL ? *start.home : *site->home;
-    Weir__GivenUp newest = WEIR__GIVEN_UP__INIT, *given_up[STANDBY_GIVEN_UP_MAX] = {&newest};
-    newest.origin = settings->origin;
-    newest.keeps_data = site->fence == SITE_FENCE(REPLACED);
-    size_t count = 1;
-    for (; count < STANDBY_GIVEN_UP_MAX && count <= home.n_given_up; count++) {
-        given_up[count] = home.given_up[count - 1];
-    }
-    home.given_up = given_up;
-    home.n_given_up = count;
-    if (site->fence == SITE_FENCE(DRILL)) {
-        home.drill_line = site->line;
-    }
+    struct site_given_up given_up;
+    site_give_up(settings, &given_up, &home);
     if (offer != NULL) {
         start.state = offer->state;
         start.hash = offer->hash;
@@ -205,15 +194,14 @@ static void standby_take_survey(struct controller *c, Weir__SiteSync *in)
     }
     standby_take_claim(c, s->survey);
     if (next != NULL && next->kind == START_KIND(TAKEOVER) && next->step == START_STEP(ASKED) &&
-        standby_own_report(c).obstacle[0] == '\0') {
+        standby_own_readiness(c).can_take_over) {
         Weir__SiteStart start = *next;
         start.step = START_STEP(NUMBERED);
-        start.claim_number = s->survey->highest_number + STANDBY_CLAIM_STEP;
+        start.claim_number = site_claim_number(s->survey->highest_number);
         standby_propose(c, SITE_ACTION(ADVANCE), &start);
     }
 }
 
-/* Of all members, since the new log makes learners vote too. */
 static bool standby_has_majority(const struct gate *members, const Weir__SiteSync *in)
 {
     uint32_t staged = 0;
@@ -224,7 +212,7 @@ static bool standby_has_majority(const struct gate *members, const Weir__SiteSyn
         }
         staged += has_staged;
     }
-    return 2 * staged > members->count;
+    return site_start_is_stored(staged, members->count);
 }
 
 static void standby_take_progress(struct controller *c, const Weir__SiteSync *in)

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "controller/active/site/site.h"
+#include "lib/archive/ready.h"
 
 /* ---- standby.c: the duty, and the archivists' calls ---- */
 
@@ -19,6 +20,8 @@ bool standby_is_to_be_founded(const struct controller *c);
 
 /* What this site says of itself. Its texts are borrowed for this turn of the loop. */
 Weir__SiteReport standby_own_report(const struct controller *c);
+/* Only at a standby. */
+struct readiness standby_own_readiness(const struct controller *c);
 /* The last report of another site, borrowed likewise. NULL: there is none. */
 const Weir__SiteReport *standby_report(const struct controller *c, const char *name);
 /* Whether this site has written that report itself. */

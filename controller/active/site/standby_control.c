@@ -138,7 +138,7 @@ static enum status site_check_ready(struct site_request *r)
     const Weir__SiteSurvey *survey = standby_survey(r->c, &(uint64_t){0});
     bool may_pass =
         controller_clock_ms(r->c) <= own.silent_ms && (survey == NULL || survey->error[0] == '\0');
-    return own.obstacle[0] == '\0'
+    return standby_own_readiness(r->c).can_take_over
                ? STATUS_OK
                : error_set(&r->error, may_pass ? STATUS_UNAVAILABLE : STATUS_IN_USE,
                            "the standby is not ready: %s", own.obstacle);

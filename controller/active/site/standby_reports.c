@@ -7,6 +7,7 @@
 #include "base/metrics.h"
 #include "base/minmax.h"
 #include "controller/active/site/standby.h"
+#include "controller/core/site/site.h"
 
 enum { STANDBY_FIRST_LOOK_MS = 15000 };
 
@@ -19,45 +20,22 @@ uint32_t standby_live_brokers(const struct controller *c)
     return count;
 }
 
-static const char *standby_obstacle(const struct controller *c, const Weir__SiteSurvey *survey,
-                                    bool is_silent)
-{
-    if (survey == NULL || is_silent) {
-        return "no weir-archivist of the standby has looked at the store";
-    }
-    if (survey->primary_commands > FORMAT_COMMAND) {
-        return "its release cannot read the primary's state: upgrade it";
-    }
-    if (survey->error[0] != '\0') {
-        return survey->error;
-    }
-    if (standby_live_brokers(c) < REPLICAS_PER_SHARD) {
-        return "fewer than three of its brokers run";
-    }
-    return survey->is_proven ? "" : "its controllers have not checked a state yet";
-}
-
 Weir__SiteReport standby_own_report(const struct controller *c)
 {
     const Weir__Site *site = watch_settings(c->watch)->site;
     Weir__SiteReport report = WEIR__SITE_REPORT__INIT;
     const Weir__SiteSurvey *survey = standby_survey(c, &report.time_ms);
-    bool takes_over = site->next != NULL &&
-                      (site->next->kind == START_KIND(TAKEOVER) || site->next->then_takes_over);
     report.name = site->home->name;
     report.drill = site->home->drill;
-    report.role = takes_over                           ? SITE_ROLE(TAKING_OVER)
-                  : site->fence == SITE_FENCE(DRILL)   ? SITE_ROLE(DRILL)
-                  : site->fence != SITE_FENCE(STANDBY) ? SITE_ROLE(PRIMARY)
-                  : site->next != NULL                 ? SITE_ROLE(DRILL)
-                                                       : SITE_ROLE(STANDBY);
+    report.role = site_shown_role(site, archive_settings(c)).reported;
     report.silent_ms = report.time_ms + (survey != NULL ? survey->pause_ms : STANDBY_FIRST_LOOK_MS);
     report.release = survey != NULL ? survey->release : report.release;
     if (site->fence != SITE_FENCE(STANDBY)) {
         return report;
     }
+    bool is_silent = controller_clock_ms(c) > report.silent_ms;
     report.obstacle =
-        (char *)(uintptr_t)standby_obstacle(c, survey, controller_clock_ms(c) > report.silent_ms);
+        (char *)(uintptr_t)site_obstacle(is_silent ? NULL : survey, standby_live_brokers(c));
     if (survey != NULL && survey->line != 0) {
         const Weir__ArchiveSettings archive = {.longest_lag_ms = survey->lag_ms};
         report.line = survey->line;
@@ -69,6 +47,12 @@ Weir__SiteReport standby_own_report(const struct controller *c)
         report.proven_ms = survey->is_proven ? report.time_ms - survey->proof_age_ms : 0;
     }
     return report;
+}
+
+struct readiness standby_own_readiness(const struct controller *c)
+{
+    const Weir__SiteReport own = standby_own_report(c);
+    return standby_judge(&(Weir__ArchiveStatus){.time_ms = controller_clock_ms(c)}, &own, true);
 }
 
 /* A primary finds the report that it wrote as a standby. But its own standby may have the same name, as
@@ -100,12 +84,12 @@ const Weir__SiteReport *standby_report(const struct controller *c, const char *n
 void standby_describe(const struct controller *c, struct arena *arena, Weir__ArchiveStatus *out)
 {
     const Weir__ClusterSettings *settings = watch_settings(c->watch);
-    uint64_t read_ms = 0;
-    const Weir__SiteSurvey *survey = standby_survey(c, &read_ms);
+    const Weir__SiteSurvey *survey = standby_survey(c, &(uint64_t){0});
     size_t count = survey != NULL ? survey->n_reports : 0;
     Weir__SiteReport *reports = arena_take(arena, (count + 1) * sizeof(*reports));
     out->reports = arena_take(arena, (count + 1) * sizeof(Weir__SiteReport *));
     out->site = settings->site;
+    out->settings = settings->archive;
     out->time_ms = controller_clock_ms(c);
     if (arena->failed) {
         return;
@@ -116,8 +100,6 @@ void standby_describe(const struct controller *c, struct arena *arena, Weir__Arc
     }
     for (size_t i = 0; i < count; i++) {
         reports[i] = *survey->reports[i];
-        /* If this site's own archivist has stopped, the store may have a newer report. */
-        reports[i].silent_ms += out->time_ms - min_u64(out->time_ms, read_ms);
         if (!site_is_standby(settings) && c->options.spec != NULL &&
             reports[i].release[0] != '\0' &&
             strverscmp(reports[i].release, c->options.spec->version) < 0) {
@@ -134,24 +116,22 @@ void standby_describe(const struct controller *c, struct arena *arena, Weir__Arc
 
 /* ---- metrics ---- */
 
-enum standby_trouble { STANDBY_IS_SILENT, STANDBY_IS_BEHIND, STANDBY_IS_UNFIT, STANDBY_TROUBLES };
+enum standby_gauge { GAUGE_SILENT, GAUGE_BEHIND, GAUGE_UNFIT, STANDBY_GAUGES };
 
 /* What a silent standby has last said of itself no longer counts. */
-static bool standby_has_trouble(const Weir__SiteReport *report, enum standby_trouble trouble,
-                                uint64_t now_ms)
+static bool standby_gauge(const Weir__SiteReport *report, unsigned troubles,
+                          enum standby_gauge gauge)
 {
-    if (now_ms > report->silent_ms) {
-        return trouble == STANDBY_IS_SILENT;
-    }
-    return (trouble == STANDBY_IS_BEHIND && report->is_behind) ||
-           (trouble == STANDBY_IS_UNFIT && (report->obstacle[0] != '\0' || report->is_too_old));
+    return gauge == GAUGE_SILENT   ? (troubles & STANDBY_SILENT) != 0
+           : gauge == GAUGE_BEHIND ? report->is_behind && (troubles & STANDBY_OUTDATED) == 0
+                                   : (troubles & (STANDBY_OBSTACLE | STANDBY_TOO_OLD)) != 0;
 }
 
 void standby_metrics(const struct controller *c, struct metrics *m)
 {
     static const struct {
         const char *name, *help;
-    } families[STANDBY_TROUBLES] = {
+    } families[STANDBY_GAUGES] = {
         {"weir_standby_silent", "1: that standby has stopped looking at the store."},
         {"weir_standby_behind", "1: that standby finds nothing recent in the archive."},
         {"weir_standby_unfit", "1: that standby could not take over, or its release is too old."},
@@ -167,12 +147,14 @@ void standby_metrics(const struct controller *c, struct metrics *m)
     }
     Weir__SiteReport **reports = status.own_report != NULL ? &status.own_report : status.reports;
     size_t count = status.own_report != NULL ? 1 : status.n_reports;
-    for (enum standby_trouble trouble = 0; trouble < STANDBY_TROUBLES; trouble++) {
-        metrics_family(m, families[trouble].name, METRIC_GAUGE, families[trouble].help);
+    for (enum standby_gauge gauge = 0; gauge < STANDBY_GAUGES; gauge++) {
+        metrics_family(m, families[gauge].name, METRIC_GAUGE, families[gauge].help);
         for (size_t i = 0; i < count; i++) {
+            unsigned troubles =
+                standby_judge(&status, reports[i], archive_has_working_worker(c)).troubles;
             if (reports[i]->role != SITE_ROLE(PRIMARY)) {
-                metrics_put(m, standby_has_trouble(reports[i], trouble, status.time_ms) ? 1 : 0,
-                            "standby", reports[i]->name, NULL);
+                metrics_put(m, standby_gauge(reports[i], troubles, gauge) ? 1 : 0, "standby",
+                            reports[i]->name, NULL);
             }
         }
     }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "controller/core/site/site.h"
 #include "controller/state/command/archive.h"
 #include "lib/archive/handover.h"
 #include "proto/schema/site_rules.h"
@@ -18,6 +19,10 @@ static void handover_forget(Weir__Site *site)
 static void handover_begin(struct db *db, const Weir__SiteHandover *in,
                            Weir__ClusterSettings *settings)
 {
+    enum site_role role = site_role_after(settings->site, SITE_SWITCH_BEGINS);
+    if (role == ROLE_NONE) {
+        return;
+    }
     Weir__SiteHandover *handover = malloc(sizeof(*handover));
     char *to = strdup(in->to);
     if (handover == NULL || to == NULL) {
@@ -32,19 +37,21 @@ static void handover_begin(struct db *db, const Weir__SiteHandover *in,
     handover->stage = SITE_HANDOVER(PAUSING);
     handover_forget(settings->site);
     settings->site->handover = handover;
+    site_store_role(settings->site, role);
     settings->definitions_revision++; /* workers get their deliveries as paused */
     db_event(db, DB_TOPIC_SETTING, "", "a switch to the site %s begins", to);
 }
 
 void handover_fail(struct db *db, Weir__ClusterSettings *settings, uint32_t failure)
 {
-    if (site_handover(settings) == NULL || site_was_handed_over(settings)) {
+    Weir__Site *site = settings->site;
+    enum site_role role = site_role_after(site, SITE_SWITCH_FAILS);
+    if (role == ROLE_NONE) {
         return;
     }
-    Weir__Site *site = settings->site;
     site->handover->stage = SITE_HANDOVER(NONE);
     site->handover->failure = failure;
-    site->fence = site->fence == SITE_FENCE(SWITCHING) ? SITE_FENCE(OPEN) : site->fence;
+    site_store_role(site, role);
     settings->definitions_revision++;
     db_event(db, DB_TOPIC_SETTING, "", "the switch to the site %s is given up: %s",
              site->handover->to, handover_failure_text((enum handover_failure)failure));
@@ -70,8 +77,7 @@ void handover_move(struct db *db, const Weir__CmdSite *in, Weir__ClusterSettings
     }
     if (current == NULL) {
         bool is_repeated = site->handover != NULL && site->handover->id == next->id;
-        if (next->stage == SITE_HANDOVER(PAUSING) && !is_repeated &&
-            site->fence == SITE_FENCE(OPEN)) {
+        if (next->stage == SITE_HANDOVER(PAUSING) && !is_repeated) {
             handover_begin(db, next, settings);
         }
         return;
@@ -83,10 +89,12 @@ void handover_move(struct db *db, const Weir__CmdSite *in, Weir__ClusterSettings
         handover_fail(db, settings, next->failure);
         return;
     }
+    bool is_last = next->stage == SITE_HANDOVER(HANDED);
+    enum site_role role = site_role_after(site, is_last ? SITE_SWITCH_ENDS : SITE_SWITCH_GOES_ON);
     site->handover->stage = next->stage;
-    site->fence = SITE_FENCE(SWITCHING);
+    site_store_role(site, role);
     handover_note_ends(db, in);
-    if (next->stage == SITE_HANDOVER(HANDED)) {
+    if (is_last) {
         db_event(db, DB_TOPIC_SETTING, "",
                  "the archive has everything, and the cluster is handed over to the site %s",
                  current->to);

@@ -5,6 +5,7 @@
 
 #include "base/cleanup.h"
 #include "base/minmax.h"
+#include "controller/core/site/site.h"
 #include "controller/state/command/archive.h"
 #include "controller/state/command/attributes.h"
 #include "lib/archive/handover.h"
@@ -34,26 +35,27 @@ static Weir__Site *site_made(struct db *db, Weir__ClusterSettings *settings)
     return settings->site;
 }
 
-/* Workers get their deliveries as paused while the cluster is fenced. */
-static void site_set_fence(Weir__ClusterSettings *settings, Weir__Site__Fence fence)
+/* For an event that needs no other field. Workers get their deliveries as paused while the cluster is
+ * fenced. */
+static void site_take_event(Weir__ClusterSettings *settings, enum site_event event)
 {
-    settings->site->fence = fence;
+    site_store_role(settings->site, site_role_after(settings->site, event));
     settings->definitions_revision++;
 }
 
 void site_start_over(struct db *db, Weir__ClusterSettings *settings)
 {
     if (settings->command_version >= COMMAND_VERSION_8 && site_made(db, settings) != NULL) {
-        if (settings->site->fence != SITE_FENCE(OPEN)) {
-            site_set_fence(settings, SITE_FENCE(OPEN));
-        }
+        enum site_role role = site_role_after(settings->site, SITE_RESET);
+        settings->definitions_revision += settings->site->fence != site_role_fence(role);
         uint64_t saved = handover_take_saved(settings);
         const Weir__Site old = *settings->site;
         weir__site__init(settings->site);
         settings->site->home = old.home;
-        settings->site->next = old.next;
         settings->site->began = old.began;
         settings->site->arrival = saved;
+        site_store_role(settings->site, role);
+        settings->site->next = old.next; /* of a restored state, until site_arrive() */
     }
 }
 
@@ -66,8 +68,9 @@ void site_note_restart(struct db *db)
     }
     if (settings != NULL && settings->archive != NULL && settings->archive->has_objects &&
         settings->archive->line != 0 && !site_is_new(settings) &&
-        site_fence(settings) == SITE_FENCE(OPEN) && site_made(db, settings) != NULL) {
-        site_set_fence(settings, SITE_FENCE(STARTING));
+        site_role_after(settings->site, SITE_RESTARTS) != ROLE_NONE &&
+        site_made(db, settings) != NULL) {
+        site_take_event(settings, SITE_RESTARTS);
         db_settings_put(db, settings);
     }
 }
@@ -129,7 +132,7 @@ static void site_replace(struct db *db, const Weir__CmdSite *in, Weir__ClusterSe
         return;
     }
     handover_fail(db, settings, HANDOVER_INTERRUPTED);
-    site_set_fence(settings, SITE_FENCE(REPLACED));
+    site_take_event(settings, SITE_SEES_CLAIM);
     settings->site->replaced_by = in->claim->line;
     settings->site->replaced_ms = in->content->time_ms;
     settings->site->lacks_ends = in->content->lacks_ends;
@@ -146,8 +149,12 @@ static void site_move_fence(struct db *db, const Weir__CmdSite *in, Weir__Cluste
         return;
     }
     handover_fail(db, settings, HANDOVER_INTERRUPTED);
-    site_set_fence(settings, in->to);
-    if (in->to == SITE_FENCE(BEHIND)) {
+    enum site_event event = in->to == SITE_FENCE(BEHIND) ? SITE_FALLS_BEHIND : SITE_OPENS;
+    if (site_role_after(settings->site, event) == ROLE_NONE) {
+        return;
+    }
+    site_take_event(settings, event);
+    if (event == SITE_FALLS_BEHIND) {
         db_event(db, DB_TOPIC_SETTING, "",
                  "archive: it is further behind than --max-behind, so writes are refused");
     } else if (in->from == SITE_FENCE(BEHIND)) {

@@ -6,6 +6,7 @@
 
 #include "base/cleanup.h"
 #include "base/minmax.h"
+#include "controller/core/site/site.h"
 #include "controller/state/command/archive.h"
 #include "controller/state/command/attributes.h"
 #include "controller/state/command/place.h"
@@ -113,7 +114,9 @@ void site_arrive(struct db *db)
         x.site.has_arrived = start->is_planned && start->line == x.site.arrival;
         x.site.number = x.site.highest_number = start->claim_number;
         x.site.stage = x.archive.is_taken_over ? SITE_STAGE(FINAL) : SITE_STAGE(UNCLAIMED);
-        x.site.fence = x.archive.is_taken_over ? SITE_FENCE(OPEN) : SITE_FENCE(DRILL);
+        enum site_event event =
+            x.archive.is_taken_over ? SITE_RESTORED_FOR_TAKEOVER : SITE_RESTORED_FOR_DRILL;
+        site_store_role(&x.site, site_role_after(&x.site, event));
         site_tell_arrival(db, start);
     }
     db_settings_put(db, &x.settings);
@@ -121,20 +124,23 @@ void site_arrive(struct db *db)
 
 static bool site_found(struct site_change *x, const Weir__SiteStart *start)
 {
-    if (x->site.began != NULL || x->settings.origin != NULL) {
+    enum site_role role = site_role_after(&x->site, SITE_FOLLOWS);
+    if (role == ROLE_NONE || x->site.began != NULL || x->settings.origin != NULL) {
         return false;
     }
     site_begin_with(x, start, start->home->target);
     weir__origin__init(&x->origin);
     x->origin.founding = start->id;
     x->settings.origin = &x->origin;
-    x->site.fence = SITE_FENCE(STANDBY);
+    site_store_role(&x->site, role);
     if (start->then_takes_over) {
+        role = site_role_after(&x->site, SITE_ASKED_TO_TAKE_OVER);
         weir__site_start__init(&x->next);
         x->next.kind = START_KIND(TAKEOVER);
         x->next.asked_ms = db_meta(x->db)->time_ms;
         x->next.line = start->line;
         x->site.next = &x->next;
+        site_store_role(&x->site, role);
     }
     db_event(x->db, DB_TOPIC_SETTING, "", "site %.64s has started over as a standby",
              start->home->name);
@@ -145,12 +151,13 @@ static bool site_found(struct site_change *x, const Weir__SiteStart *start)
 
 static bool site_follow(struct site_change *x, const Weir__SiteStart *start)
 {
-    if (x->settings.archive != NULL || site_start_is_binding(x->site.next)) {
+    enum site_role role = site_role_after(&x->site, SITE_FOLLOWS);
+    if (role == ROLE_NONE || x->settings.archive != NULL) {
         return false;
     }
-    x->site.fence = SITE_FENCE(STANDBY);
     x->site.home = start->home;
     x->site.next = NULL;
+    site_store_role(&x->site, role);
     x->settings.definitions_revision++;
     db_event(x->db, DB_TOPIC_SETTING, "",
              "site %.64s is a standby of the archive at target %.60s, bucket '%.60s'",
@@ -160,14 +167,16 @@ static bool site_follow(struct site_change *x, const Weir__SiteStart *start)
 
 static bool site_ask(struct site_change *x, const Weir__SiteStart *start)
 {
-    bool may_start = start->kind == START_KIND(FOLLOW) ? x->site.fence == SITE_FENCE(REPLACED) ||
-                                                             x->site.fence == SITE_FENCE(DRILL)
-                                                       : x->site.fence == SITE_FENCE(STANDBY);
-    if (!may_start || site_start_is_binding(x->site.next)) {
+    enum site_event event = start->kind == START_KIND(FOLLOW)     ? SITE_ASKED_TO_FOLLOW
+                            : start->kind == START_KIND(TAKEOVER) ? SITE_ASKED_TO_TAKE_OVER
+                                                                  : SITE_ASKED_TO_DRILL;
+    enum site_role role = site_role_after(&x->site, event);
+    if (role == ROLE_NONE) {
         return false;
     }
     x->next = *start;
     x->site.next = &x->next;
+    site_store_role(&x->site, role);
     db_event(x->db, DB_TOPIC_SETTING, "", "the site is to %s",
              start->kind == START_KIND(DRILL) ? "run a drill"
              : start->kind == START_KIND(TAKEOVER) || start->then_takes_over
@@ -178,12 +187,7 @@ static bool site_ask(struct site_change *x, const Weir__SiteStart *start)
 
 static bool site_advance(struct site_change *x, const Weir__SiteStart *start)
 {
-    const Weir__SiteStart *next = x->site.next;
-    bool chooses_again =
-        start->step == START_STEP(CHOSEN) && next != NULL && next->step == START_STEP(CHOSEN);
-    if (next == NULL || next->line != start->line ||
-        (start->step <= next->step && !chooses_again) ||
-        (start->step == START_STEP(DECIDED) && start->id != next->id)) {
+    if (!site_start_may_advance(x->site.next, start)) {
         return false;
     }
     x->next = *start;
