@@ -1,6 +1,5 @@
 #include "apps/registry/registry.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -23,11 +22,6 @@ enum {
     IDLE_MS = 5000,      /* without such a call: the next record waits for its answer */
     OUTDATED_MS = 10000, /* a failure that nobody has asked about since is forgotten */
     SWEEP_ENTRIES = 256, /* that are added between two looks for outdated failures */
-};
-
-struct schema_id {
-    uint8_t bytes[UUID_BYTES];
-    size_t size; /* 0: it names no schema */
 };
 
 /* A schema that a record has named. */
@@ -66,16 +60,6 @@ struct asking {
 
 /* ---- entries; with the lock ---- */
 
-static struct schema_id id_of_framing(const struct framing *framing)
-{
-    struct schema_id id = {.size = framing->kind == FRAMING_GLUE ? UUID_BYTES : 4};
-    memcpy(id.bytes, framing->version_id, UUID_BYTES);
-    for (size_t i = 0; framing->kind != FRAMING_GLUE && i < id.size; i++) {
-        id.bytes[i] = (uint8_t)(framing->schema_id >> (24 - 8 * i));
-    }
-    return id;
-}
-
 static uint64_t key_of_id(const struct schema_id *id)
 {
     return get_u64(id->bytes) ^ get_u64(id->bytes + 8);
@@ -85,14 +69,7 @@ static void entry_set(const struct registry *r, struct entry *entry, enum status
                       const char *reason)
 {
     char id[UUID_TEXT_BYTES];
-    const uint8_t *at = entry->id.bytes;
-    if (entry->id.size == UUID_BYTES) {
-        uuid_write(at, id);
-    } else {
-        (void)snprintf(id, sizeof(id), "%" PRIu32,
-                       (uint32_t)at[0] << 24 | (uint32_t)at[1] << 16 | (uint32_t)at[2] << 8 |
-                           at[3]);
-    }
+    schema_id_write(&entry->id, id);
     (void)error_set(&entry->verdict, status, "%s schema %s of registry %s: %s",
                     status == STATUS_INVALID ? "cannot use" : "waiting for", id, r->target, reason);
 }
@@ -108,7 +85,7 @@ static struct entry *entry_find(const struct registry *r, const struct schema_id
 {
     IDMAP_FOR_KEY (node, &r->entries, key_of_id(id)) {
         struct entry *entry = CONTAINER_OF(node, struct entry, node);
-        if (entry->id.size == id->size && memcmp(entry->id.bytes, id->bytes, id->size) == 0) {
+        if (schema_id_equal(&entry->id, id)) {
             return entry;
         }
     }
@@ -172,7 +149,9 @@ static enum status compile_packed(struct bytes packed, struct serde_schema **out
         texts[i].name = bytes_of_string(in->texts[i]->name);
         texts[i].text = bytes_of(in->texts[i]->text.data, in->texts[i]->text.len);
     }
-    if (texts != NULL) {
+    if (texts != NULL && in->refusal[0] != '\0') {
+        status = error_set(error, STATUS_TOO_LARGE, "%s", in->refusal);
+    } else if (texts != NULL) {
         size_t last = in->n_texts - 1;
         status = in->n_texts > 0 && serde_format_read(bytes_of_string(in->language), &format)
                      ? serde_compile(format, texts[last].text, texts, last, out, error)
@@ -353,8 +332,12 @@ void registry_close(struct registry *registry)
 enum status registry_find(struct registry *r, const struct framing *framing, uint32_t wait_ms,
                           const struct serde_schema **out, struct error *error)
 {
-    const struct schema_id id = id_of_framing(framing);
+    const struct schema_id id = framing->id;
     struct entry *entry = NULL;
+    if (framing->problem != NULL) {
+        return error_set(error, STATUS_INVALID, "cannot use the header %s: %s", framing->header,
+                         framing->problem);
+    }
     (void)pthread_mutex_lock(&r->lock);
     uint64_t now_ms = clock_steady_ms(), until_ms = now_ms + wait_ms;
     while ((entry = entry_get(r, &id, now_ms)) != NULL) {
@@ -380,18 +363,14 @@ enum status registry_find(struct registry *r, const struct framing *framing, uin
     return status;
 }
 
-enum status registry_decode(struct registry *registry, struct bytes data, uint32_t wait_ms,
-                            struct buf *out, const struct serde_stated **out_stated,
-                            struct error *error)
+enum status registry_decode(struct registry *registry, const struct framing *framing,
+                            uint32_t wait_ms, struct buf *out,
+                            const struct serde_stated **out_stated, struct error *error)
 {
-    struct framing framing;
     const struct serde_schema *schema = NULL;
-    if (!framing_read(data, &framing)) {
-        return STATUS_NOT_FOUND;
-    }
     enum status status =
-        registry == NULL ? STATUS_OK : registry_find(registry, &framing, wait_ms, &schema, error);
-    return status == STATUS_OK ? framed_decode(schema, data, out, out_stated, error) : status;
+        registry == NULL ? STATUS_OK : registry_find(registry, framing, wait_ms, &schema, error);
+    return status == STATUS_OK ? framed_decode(schema, framing, out, out_stated, error) : status;
 }
 
 bool registry_choose(struct weir_client *client, uint32_t timeout_ms, char out[REGISTRY_NAME_BYTES])

@@ -41,14 +41,11 @@ static inline bool registry_must_wait(enum status status)
 
 /* registry_find() and serde_decode() for a key or a value, which is appended to `out` as JSON.
  * `out_stated` may be NULL. Failures are those of registry_find(), with INVALID also for a payload that
- * does not fit its schema, and:
- *
- * NOT_FOUND    it has no registry's header, so the caller reads it as it is
- * NO_MEMORY
+ * does not fit its schema, and NO_MEMORY.
  *
  * `registry` may be NULL. Then a JSON object behind a header is read, and *out_stated is NULL. Any other
  * payload is INVALID, with a message that names the framing and the schema's ID. */
-NODISCARD enum status registry_decode(struct registry *registry, struct bytes data,
+NODISCARD enum status registry_decode(struct registry *registry, const struct framing *framing,
                                       uint32_t wait_ms, struct buf *out,
                                       const struct serde_stated **out_stated, struct error *error);
 

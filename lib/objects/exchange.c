@@ -245,7 +245,8 @@ enum status exchange_run(CURL *curl, const struct target *target, struct exchang
     x->answer.size = 0;
     CURLcode code = curl_easy_perform(curl);
     (void)curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, NULL);
-    if (code == CURLE_WRITE_ERROR) {
+    x->is_too_large = code == CURLE_WRITE_ERROR;
+    if (x->is_too_large) {
         return error_set(error, STATUS_UNAVAILABLE, "the response of %s is larger than %zu bytes",
                          url_shown(target->url).text,
                          x->answer_max == 0 ? (size_t)ANSWER_MAX : x->answer_max);

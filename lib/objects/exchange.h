@@ -17,6 +17,7 @@ struct exchange {
     unsigned runs;                    /* how often it was sent */
     char signed_by[TARGET_KEY_BYTES]; /* an access key; "": it is not signed */
     long code;
+    bool is_too_large; /* the response exceeds answer_max */
     /* It was refused by a server whose clock differs. This thread signs by that clock from now on. */
     bool was_clock_off;
 };

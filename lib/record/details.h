@@ -5,11 +5,23 @@
 #include <weir/details.h>
 
 #include "base/json.h"
+#include "lib/record/framing.h"
 
 /* A null key has no `data`. */
 static inline struct bytes details_key(const struct weir_record_details *details)
 {
     return (struct bytes){details->key, details->key_size};
+}
+
+/* framing_find() for a record's value or key, which is `data`. `details` may be NULL. */
+static inline bool details_framing(const struct weir_record_details *details, struct bytes data,
+                                   enum framing_part part, struct framing *out)
+{
+    if (details == NULL || (part == FRAMING_VALUE && details->is_tombstone)) {
+        return framing_read(data, out);
+    }
+    return framing_find(part == FRAMING_VALUE && data.size == 0 ? bytes_of("", 0) : data,
+                        bytes_of(details->headers, details->headers_size), part, out);
 }
 
 /* Writes the member

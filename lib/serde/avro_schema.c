@@ -1,8 +1,8 @@
 /* Compiles an Avro schema. A name can be used before its definition, so references need no order. */
+#include "base/cleanup.h"
+#include "base/hash.h"
 #include "base/text.h"
 #include "lib/serde/types.h"
-
-enum { AVRO_BRANCHES_MAX = 512 };
 
 /* Also the names of a union's branches. */
 static const char *const avro_kinds[] = {
@@ -80,19 +80,44 @@ static bool avro_read_symbols(struct serde_compiler *c, struct serde_type *type,
 }
 
 /* As in Kafka Connect, a branch is named by its type, without the namespace unless it needs that. */
-static struct bytes branch_name(const struct serde_type *parent, const struct serde_type *type)
+static bool avro_name_branches(struct serde_compiler *c, struct serde_type *parent)
 {
-    struct bytes name = serde_last_name(type->name);
-    for (uint32_t i = 0; name.size > 0 && i < parent->count; i++) {
-        const struct serde_type *other = parent->fields[i].type;
-        if (other != type && bytes_equal(serde_last_name(other->name), name)) {
-            return type->name;
+    AUTO(hash_index_release) struct hash_index by_name = {0};
+    if (!hash_index_reserve(&by_name, parent->count)) {
+        return compiler_lacks_memory(c);
+    }
+    AUTO(free_pointer) struct namesakes {
+        const struct serde_type *first;
+        bool has_others;
+    } *names = calloc(parent->count + 1, sizeof(*names));
+    if (names == NULL) {
+        return compiler_lacks_memory(c);
+    }
+    for (uint32_t i = 0; i < 2 * parent->count; i++) { /* the first round only counts */
+        struct serde_field *branch = &parent->fields[i % parent->count];
+        const struct serde_type *type = branch->type;
+        struct bytes name = serde_last_name(type->name);
+        struct hash_search s = {.hash = hash_name(name)};
+        bool is_known = false;
+        while (!is_known && hash_index_next(&by_name, &s)) {
+            is_known = bytes_equal(serde_last_name(names[s.at].first->name), name);
+        }
+        if (!is_known) {
+            names[by_name.count].first = type;
+            hash_index_append(&by_name, s.hash);
+        } else if (i < parent->count) {
+            names[s.at].has_others |= names[s.at].first != type;
+        } else if (!compiler_name_field(c, branch,
+                                        name.size == 0 ? bytes_of_string(avro_kinds[type->kind])
+                                        : names[s.at].has_others ? type->name
+                                                                 : name)) {
+            return false;
         }
     }
-    return type->name.size > 0 ? name : bytes_of_string(avro_kinds[type->kind]);
+    return true;
 }
 
-/* NOLINTBEGIN(misc-no-recursion): at most JSON_DEPTH_MAX deep */
+/* NOLINTBEGIN(misc-no-recursion): at most SERDE_TEXT_DEPTH_MAX deep */
 
 static struct serde_type *avro_read_type(struct serde_compiler *c, const struct node *schema,
                                          struct bytes space);
@@ -129,9 +154,6 @@ static bool avro_read_union(struct serde_compiler *c, struct serde_type *type,
                             const struct node *list, struct bytes space)
 {
     unsigned values = 0;
-    if (list->count > AVRO_BRANCHES_MAX) {
-        return compiler_fail(c, "a union has more than %d branches", AVRO_BRANCHES_MAX);
-    }
     if (!avro_make_fields(c, type, list)) {
         return false;
     }
@@ -146,12 +168,7 @@ static bool avro_read_union(struct serde_compiler *c, struct serde_type *type,
         values += branch->kind != KIND_NULL;
     }
     type->kind = values == 1 ? KIND_NULLABLE : KIND_UNION;
-    for (uint32_t i = 0; type->kind == KIND_UNION && i < type->count; i++) {
-        if (!compiler_name_field(c, &type->fields[i], branch_name(type, type->fields[i].type))) {
-            return false;
-        }
-    }
-    return true;
+    return type->kind == KIND_NULLABLE || avro_name_branches(c, type);
 }
 
 /* What the object says besides the type's kind and name. */

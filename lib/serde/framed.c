@@ -36,26 +36,25 @@ static enum status read_without_schema(const struct framing *framing, struct buf
                : STATUS_INVALID;
 }
 
-enum status framed_decode(const struct serde_schema *schema, struct bytes data, struct buf *out,
-                          const struct serde_stated **out_stated, struct error *error)
+enum status framed_decode(const struct serde_schema *schema, const struct framing *framing,
+                          struct buf *out, const struct serde_stated **out_stated,
+                          struct error *error)
 {
-    struct framing framing;
     struct error why;
     char words[FRAMING_TEXT_BYTES];
-    bool is_framed = framing_read(data, &framing);
-    CHECK(is_framed);
+    CHECK(schema == NULL || framing->problem == NULL);
     if (schema == NULL && out_stated != NULL) {
         *out_stated = NULL;
     }
-    enum status status = schema == NULL ? read_without_schema(&framing, out)
-                                        : serde_decode(schema, &framing, out, out_stated, &why);
+    enum status status = schema == NULL ? read_without_schema(framing, out)
+                                        : serde_decode(schema, framing, out, out_stated, &why);
     if (status == STATUS_OK) {
         return status;
     }
     if (status == STATUS_NO_MEMORY) {
         return error_set(error, status, "out of memory");
     }
-    (void)framing_describe(data, words);
+    framing_write(framing, words);
     return schema == NULL
                ? error_set(error, STATUS_INVALID, "it is %s, and no registry is named", words)
                : error_set(error, STATUS_INVALID, "it is %s, but %s", words, why.text);

@@ -1,10 +1,16 @@
 /* Compiles a JSON Schema, only for the types that it states. Where it allows several types, or cannot be
  * followed, the type is KIND_UNDEFINED and values decide. */
 #include "base/array.h"
+#include "base/hash.h"
 #include "lib/serde/types.h"
 
-/* Steps bound the time that searches through long lists of definitions take. */
-enum { JSON_SCHEMA_DEPTH_MAX = 128, JSON_SCHEMA_STEPS_MAX = 50000000 };
+/* Steps bound the time that circles of references take. */
+enum { JSON_SCHEMA_DEPTH_MAX = SERDE_TEXT_DEPTH_MAX, JSON_SCHEMA_STEPS_MAX = 50000000 };
+
+/* A member of an object that a reference has led through. */
+struct json_member {
+    const struct node *object, *value;
+};
 
 struct json_compiler {
     struct serde_compiler *c;
@@ -12,6 +18,9 @@ struct json_compiler {
     struct serde_type *unknown;
     unsigned depth;
     size_t steps;
+    struct json_member *members;
+    size_t member_capacity;
+    struct hash_index by_name; /* of `members` */
 };
 
 /* A schema, and the document against which its references are resolved. */
@@ -47,6 +56,45 @@ static const struct node *document_named(struct json_compiler *j, struct bytes n
     return similar;
 }
 
+static uint64_t hash_of_member(const struct node *object, struct bytes name)
+{
+    return hash_name(name) ^
+           hash_name(bytes_of(&(uintptr_t){(uintptr_t)object}, sizeof(uintptr_t)));
+}
+
+static const struct node *indexed_member(const struct json_compiler *j, const struct node *object,
+                                         struct bytes name)
+{
+    for (struct hash_search s = {.hash = hash_of_member(object, name)};
+         hash_index_next(&j->by_name, &s);) {
+        if (j->members[s.at].object == object && bytes_equal(j->members[s.at].value->name, name)) {
+            return j->members[s.at].value;
+        }
+    }
+    return NULL;
+}
+
+/* Indexes the object at its first use, since "definitions" can have thousands of members. */
+static const struct node *member_named(struct json_compiler *j, const struct node *object,
+                                       struct bytes name)
+{
+    bool is_new = object->first != NULL && indexed_member(j, object, object->first->name) == NULL;
+    for (const struct node *node = object->first; is_new && node != NULL; node = node->next) {
+        size_t count = j->by_name.count;
+        if (indexed_member(j, object, node->name) != NULL) {
+            continue;
+        }
+        if (!ARRAY_ROOM(j->members, count, j->member_capacity) ||
+            !hash_index_reserve(&j->by_name, count + 1)) {
+            (void)compiler_lacks_memory(j->c);
+            return NULL;
+        }
+        j->members[count] = (struct json_member){object, node};
+        hash_index_append(&j->by_name, hash_of_member(object, node->name));
+    }
+    return indexed_member(j, object, name);
+}
+
 /* "address.json#/definitions/Street". Its node is NULL if there is none. */
 static struct json_place follow_reference(struct json_compiler *j, struct json_place from,
                                           struct bytes text)
@@ -61,10 +109,7 @@ static struct json_place follow_reference(struct json_compiler *j, struct json_p
         const uint8_t *next = memchr(at + 1, '/', (size_t)(end - at - 1));
         next = next != NULL ? next : end;
         struct bytes name = bytes_of(at + 1, (size_t)(next - at - 1));
-        node = *at == '/' && node->kind == NODE_OBJECT ? node->first : NULL;
-        for (; node != NULL && !bytes_equal(node->name, name); node = node->next) {
-            j->steps++;
-        }
+        node = *at == '/' && node->kind == NODE_OBJECT ? member_named(j, node, name) : NULL;
         at = next;
     }
     return (struct json_place){node, document};
@@ -267,7 +312,8 @@ static struct serde_type *json_read_type(struct json_compiler *j, struct json_pl
     }
     j->steps += 10 * (1 + (size_t)place.node->count) + serde_member(place.node, "$ref").size;
     if (j->steps > JSON_SCHEMA_STEPS_MAX) {
-        (void)compiler_fail(j->c, "its references are too many, or go round in circles");
+        (void)compiler_fail(j->c,
+                            "its $refs go round in circles, or are followed over a million times");
         return NULL;
     }
     j->depth++;
@@ -287,5 +333,7 @@ bool json_schema_compile(struct serde_compiler *c)
     if (c->status == STATUS_OK) {
         c->schema->root = json_read_type(&j, (struct json_place){j.documents[0], j.documents[0]});
     }
+    free(j.members);
+    hash_index_release(&j.by_name);
     return c->status == STATUS_OK;
 }

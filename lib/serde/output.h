@@ -80,7 +80,7 @@ bool output_time(struct serde_output *o, enum serde_meaning meaning, int64_t sec
 bool avro_decode(struct serde_output *o, const struct serde_type *type, enum framing_kind framing,
                  struct bytes payload);
 bool protobuf_decode(struct serde_output *o, const struct serde_schema *schema,
-                     enum framing_kind framing, struct bytes payload,
+                     const struct framing *framing, struct bytes payload,
                      struct serde_type **out_message);
 bool json_schema_decode(struct serde_output *o, const struct serde_schema *schema,
                         struct bytes payload);

@@ -368,44 +368,21 @@ static bool wire_write_value(struct protobuf_decoder *d, const struct serde_type
 
 /* ---- the message's index ---- */
 
-/* A count and the path through the nested messages: 2, 1, 0 is the first message inside the second.
- * The count 0 means the file's first message. NULL: there is none. */
-static struct serde_type *confluent_message(const struct serde_schema *schema, struct reader *in)
-{
-    int64_t count = unzigzag(reader_varint(in));
-    struct serde_type *type = count > 0    ? schema->root
-                              : count == 0 ? schema->root->first_inner
-                                           : NULL;
-    for (; type != NULL && count > 0; count--) {
-        uint64_t index = (uint64_t)unzigzag(reader_varint(in));
-        for (type = type->first_inner; type != NULL && index > 0; index--) {
-            type = type->sibling;
-        }
-    }
-    return type;
-}
-
-static struct serde_type *glue_message(const struct serde_schema *schema, struct reader *in)
-{
-    uint64_t index = reader_varint(in);
-    return index < schema->messages.count ? schema->messages.type[index] : NULL;
-}
-
 bool protobuf_decode(struct serde_output *o, const struct serde_schema *schema,
-                     enum framing_kind framing, struct bytes payload,
+                     const struct framing *framing, struct bytes payload,
                      struct serde_type **out_message)
 {
     struct wire_note notes[NOTES_AT_FIRST];
-    struct reader in = reader_of(payload);
-    *out_message =
-        framing == FRAMING_GLUE ? glue_message(schema, &in) : confluent_message(schema, &in);
-    if (*out_message == NULL || in.failed) {
+    *out_message = protobuf_message(schema, framing, &payload);
+    if (*out_message == NULL) {
         return output_fail(o, STATUS_INVALID,
-                           "does not begin with the index of one of its schema's messages");
+                           framing->header != NULL
+                               ? "has no header that names one of its schema's messages"
+                               : "does not begin with the index of one of its schema's messages");
     }
     struct protobuf_decoder d = {
-        .out = o, .payload = in.rest.data, .notes = notes, .capacity = NOTES_AT_FIRST};
-    bool is_good = wire_write_value(&d, *out_message, (struct wire_note){.value = in.rest.size});
+        .out = o, .payload = payload.data, .notes = notes, .capacity = NOTES_AT_FIRST};
+    bool is_good = wire_write_value(&d, *out_message, (struct wire_note){.value = payload.size});
     free(d.capacity > NOTES_AT_FIRST ? d.notes : NULL);
     return is_good;
 }

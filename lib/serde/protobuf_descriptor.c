@@ -8,8 +8,9 @@
 #include "base/cleanup.h"
 #include "base/text.h"
 #include "base/varint.h"
+#include "lib/serde/serde.h"
 
-enum { DESCRIPTOR_NESTING_MAX = 32, DESCRIPTOR_NAME = 1 };
+enum { DESCRIPTOR_NAME = 1 };
 enum {
     OF_FILE_PACKAGE = 2,
     OF_FILE_MESSAGE = 4,
@@ -183,13 +184,13 @@ static void print_fields(struct descriptor_printer *p, struct bytes message)
     print_words(p, open != 0 ? "}\n" : "");
 }
 
-/* NOLINTNEXTLINE(misc-no-recursion): at most DESCRIPTOR_NESTING_MAX deep */
+/* NOLINTNEXTLINE(misc-no-recursion): at most SERDE_DEPTH_MAX deep */
 static void print_messages(struct descriptor_printer *p, struct bytes outer, unsigned depth)
 {
     struct descriptor_member type;
     for (struct reader in = reader_of(outer);
          next_member(p, &in, depth == 0 ? OF_FILE_MESSAGE : OF_MESSAGE_NESTED, &type);) {
-        if (depth == DESCRIPTOR_NESTING_MAX) {
+        if (depth == SERDE_DEPTH_MAX) {
             p->status = STATUS_INVALID;
             return;
         }

@@ -9,33 +9,7 @@
 #include "lib/serde/protobuf_text.h"
 #include "lib/serde/types.h"
 
-enum { PROTOBUF_NESTING_MAX = 32, PROTOBUF_NUMBER_MAX = (1 << 29) - 1 };
-
-/* Registries know these without a reference. They come first, so a reference cannot give them other
- * fields than protobuf_decode.c expects. */
-static const char *const well_known_files[] = {
-    "syntax='proto3'; package google.protobuf;"
-    "message Timestamp {int64 seconds=1; int32 nanos=2;} message Duration {int64 seconds=1; int32 nanos=2;}"
-    "message DoubleValue {double value=1;} message FloatValue {float value=1;}"
-    "message Int64Value {int64 value=1;} message UInt64Value {uint64 value=1;}"
-    "message Int32Value {int32 value=1;} message UInt32Value {uint32 value=1;}"
-    "message BoolValue {bool value=1;} message StringValue {string value=1;}"
-    "message BytesValue {bytes value=1;} enum NullValue {NULL_VALUE=0;}"
-    "message Struct {map<string,Value> fields=1;} message ListValue {repeated Value values=1;}"
-    "message Value {oneof kind {NullValue null_value=1; double number_value=2; string string_value=3;"
-    "  bool bool_value=4; Struct struct_value=5; ListValue list_value=6;}}"
-    "message Any {string type_url=1; bytes value=2;} message Empty {}"
-    "message FieldMask {repeated string paths=1;}",
-
-    "syntax='proto3'; package google.type;"
-    "message Date {int32 year=1; int32 month=2; int32 day=3;}"
-    "message TimeOfDay {int32 hours=1; int32 minutes=2; int32 seconds=3; int32 nanos=4;}"
-    "message Money {string currency_code=1; int64 units=2; int32 nanos=3;}"
-    "message LatLng {double latitude=1; double longitude=2;}",
-
-    ("syntax='proto3'; package confluent.type;"
-     "message Decimal {bytes value=1; uint32 precision=2; int32 scale=3;}"),
-};
+enum { PROTOBUF_NUMBER_MAX = (1 << 29) - 1 };
 
 static const struct serde_logical well_known_types[] = {
     {"google.protobuf.Timestamp", KIND_RECORD, MEANS_INSTANT, "timestamp", NULL, 0},
@@ -137,6 +111,16 @@ static bool protobuf_opens(struct protobuf_parser *p, const char *word)
     protobuf_next(&ahead);
     p->text = protobuf_is(&ahead, "{") ? name : p->text;
     return protobuf_is(&ahead, "{");
+}
+
+/* Edition 2024 can put `export` or `local` before a message or an enum. */
+static bool protobuf_opens_type(struct protobuf_parser *p, const char *word)
+{
+    const struct protobuf_text before = p->text;
+    (void)(protobuf_take(&p->text, "export") || protobuf_take(&p->text, "local"));
+    bool opens = protobuf_opens(p, word);
+    p->text = opens ? p->text : before;
+    return opens;
 }
 
 /* A scalar, or KIND_UNDEFINED with the name as it is written. */
@@ -279,7 +263,7 @@ static struct serde_type *protobuf_read_entry(struct protobuf_parser *p,
     return body.type;
 }
 
-/* NOLINTBEGIN(misc-no-recursion): at most PROTOBUF_NESTING_MAX deep */
+/* NOLINTBEGIN(misc-no-recursion): at most SERDE_DEPTH_MAX deep */
 
 static struct serde_type *protobuf_read_message(struct protobuf_parser *p,
                                                 struct protobuf_body *outer, struct bytes name);
@@ -348,19 +332,36 @@ static bool protobuf_read_oneof(struct protobuf_parser *p, struct protobuf_body 
     return is_good;
 }
 
+/* Its fields are dropped. But a group among them declares a message, which has an index. */
+static bool protobuf_read_extension(struct protobuf_parser *p, struct protobuf_body *body)
+{
+    AUTO(protobuf_body_release)
+    struct protobuf_body dropped = {.type = body->type, .last_inner = body->last_inner};
+    struct bytes name;
+    bool is_good = protobuf_take_name(p, &name) && protobuf_expect(p, "{");
+    while (is_good && !protobuf_take(&p->text, "}")) {
+        is_good = protobuf_take(&p->text, ";") || protobuf_read_field(p, &dropped, 0);
+    }
+    body->last_inner = dropped.last_inner;
+    return is_good;
+}
+
 /* One statement of a message, or of a file if the depth is 0. */
 static bool protobuf_read_statement(struct protobuf_parser *p, struct protobuf_body *body,
                                     struct protobuf_options *options)
 {
     struct protobuf_text *text = &p->text;
     struct bytes name;
-    if (protobuf_opens(p, "message")) {
+    if (protobuf_opens_type(p, "message")) {
         return protobuf_take_name(p, &name) && protobuf_read_message(p, body, name) != NULL;
     }
-    if (protobuf_opens(p, "enum")) {
+    if (protobuf_opens_type(p, "enum")) {
         return protobuf_read_enum(p, body);
     }
-    if (protobuf_opens(p, "extend") || protobuf_opens(p, "service")) {
+    if (protobuf_opens(p, "extend")) {
+        return protobuf_read_extension(p, body);
+    }
+    if (protobuf_opens(p, "service")) {
         return protobuf_take_name(p, &name) && protobuf_expect(p, "{") &&
                protobuf_skip_to(p, "}", &(struct protobuf_options){0});
     }
@@ -383,9 +384,8 @@ static struct serde_type *protobuf_read_message(struct protobuf_parser *p,
 {
     AUTO(protobuf_body_release) struct protobuf_body body = {0};
     struct protobuf_options options = {0};
-    if (++p->depth > PROTOBUF_NESTING_MAX) {
-        (void)compiler_fail(p->c, "its messages are nested more than %d deep",
-                            PROTOBUF_NESTING_MAX);
+    if (++p->depth > SERDE_DEPTH_MAX) {
+        (void)compiler_fail(p->c, "its messages are nested more than %d deep", SERDE_DEPTH_MAX);
         return NULL;
     }
     bool is_good =
@@ -538,10 +538,9 @@ static void protobuf_link(struct serde_compiler *c, const struct serde_types *me
 static bool protobuf_read_files(struct protobuf_parser *p)
 {
     struct serde_compiler *c = p->c;
-    for (size_t i = 0; i < sizeof(well_known_files) / sizeof(well_known_files[0]); i++) {
-        if (protobuf_read_file(p, (struct serde_reference){bytes_of("", 0),
-                                                           bytes_of_string(well_known_files[i])}) ==
-            NULL) {
+    for (const char *const *text = protobuf_known_files; *text != NULL; text++) {
+        const struct serde_reference file = {bytes_of("", 0), bytes_of_string(*text)};
+        if (protobuf_read_file(p, file) == NULL) {
             return false;
         }
     }

@@ -140,7 +140,7 @@ enum status serde_decode(const struct serde_schema *schema, const struct framing
     o.end = min_u64(out->capacity, o.size_max);
     bool is_decoded = schema->format == SERDE_AVRO ? avro_decode(&o, type, record->kind, payload)
                       : schema->format == SERDE_PROTOBUF
-                          ? protobuf_decode(&o, schema, record->kind, payload, &type)
+                          ? protobuf_decode(&o, schema, record, payload, &type)
                           : json_schema_decode(&o, schema, payload);
     const struct serde_stated *stated = is_decoded && out_stated != NULL ? serde_state(type) : NULL;
     if (!is_decoded || (out_stated != NULL && stated == NULL)) {

@@ -10,7 +10,8 @@
 enum {
     SERDE_SCHEMA_BYTES_MAX = 4 * 1024 * 1024, /* of a schema's text and its references together */
     SERDE_REFERENCES_MAX = 256,
-    SERDE_DEPTH_MAX = 100,                      /* of nested values */
+    SERDE_DEPTH_MAX = 100,      /* of nested values, and of Protobuf's declarations */
+    SERDE_TEXT_DEPTH_MAX = 512, /* of a schema's JSON, where an optional record takes four levels */
     SERDE_PAYLOAD_BYTES_MAX = 16 * 1024 * 1024, /* after decompression */
     /* A record's JSON has at most 4 MiB and 256 times its payload, and never more than this. */
     SERDE_JSON_BYTES_MAX = 64 * 1024 * 1024,
@@ -29,8 +30,8 @@ struct serde_reference {
 
 struct serde_schema;
 
-/* The texts are copied. Protobuf's is a .proto file, or its descriptor in base64; Google's well-known types and
- * confluent.type.Decimal need no reference. INVALID or TOO_LARGE with a message; NO_MEMORY. */
+/* The texts are copied. Protobuf's is a .proto file, or its descriptor in base64; Google's and
+ * Confluent's common types need no reference. INVALID or TOO_LARGE with a message; NO_MEMORY. */
 NODISCARD enum status serde_compile(enum serde_format format, struct bytes text,
                                     const struct serde_reference *references, size_t count,
                                     struct serde_schema **out, struct error *error);

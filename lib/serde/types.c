@@ -32,7 +32,8 @@ bool compiler_lacks_memory(struct serde_compiler *c)
         c->arena->taken > c->arena->limit / 2 || c->scratch.taken > c->scratch.limit / 2;
     if (c->status == STATUS_OK) {
         c->status = is_at_limit
-                        ? error_set(c->error, STATUS_TOO_LARGE, "the schema has too many types")
+                        ? error_set(c->error, STATUS_TOO_LARGE,
+                                    "the schema has so many types that they need over 128 MiB")
                         : error_set(c->error, STATUS_NO_MEMORY, "out of memory");
     }
     return false;
@@ -111,7 +112,7 @@ const struct node *compiler_read_json(struct serde_compiler *c, size_t index)
     struct bytes text = c->texts[index].text, name = utf8_cut(c->texts[index].name, 100);
     struct json_reader json = scan_of(text, &c->scratch);
     struct node *tree = arena_take(&c->scratch, sizeof(*tree));
-    json.depth_max = JSON_DEPTH_MAX;
+    json.depth_max = SERDE_TEXT_DEPTH_MAX;
     enum status status = tree != NULL ? node_read(&json, &c->scratch, tree) : STATUS_NO_MEMORY;
     if (status == STATUS_OK && json_peek(&json) == 0 && json.at == json.end) {
         return tree;
@@ -121,7 +122,7 @@ const struct node *compiler_read_json(struct serde_compiler *c, size_t index)
                : compiler_fail(c, "%s%.*s is not JSON at byte %zu, or is nested more than %d deep",
                                index > 0 ? "its reference " : "it", (int)name.size,
                                (const char *)name.data, (size_t)(json.at - text.data) + 1,
-                               JSON_DEPTH_MAX));
+                               SERDE_TEXT_DEPTH_MAX));
     return NULL;
 }
 

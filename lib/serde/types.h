@@ -163,6 +163,13 @@ struct bytes serde_last_name(struct bytes name);
 /* stated.c. NULL: out of memory. */
 const struct serde_stated *serde_state(struct serde_type *type);
 
+/* protobuf_message.c. Takes what names the message off *payload. NULL: the schema has no such message. */
+struct serde_type *protobuf_message(const struct serde_schema *schema,
+                                    const struct framing *framing, struct bytes *payload);
+
+/* protobuf_known.c: the files that registries know without a reference, and then NULL. */
+extern const char *const protobuf_known_files[];
+
 /* Each sets schema->root. */
 bool avro_compile(struct serde_compiler *c);
 bool protobuf_compile(struct serde_compiler *c);

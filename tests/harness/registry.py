@@ -42,6 +42,11 @@ def confluent_header(number):
     return struct.pack(">bI", 0, number)
 
 
+def guid_header(header):
+    """The value of __value_schema_id or __key_schema_id for the schema whose records have this prefix."""
+    return b"\1" + bytes(12) + header[1:]
+
+
 class Registry:
     """While `outage` is a response for a Subscriber, such as 503, every request gets it. With `authorization`, requests need that header.
     `server` makes the Subscriber from its function."""
@@ -89,6 +94,8 @@ class Registry:
             return 401, {"error_code": 401, "message": "Unauthorized"}
         if found := re.fullmatch(r"/schemas/ids/(\d+)", request.path):
             entries, number, code = self.schemas, int(found[1]), 40403
+        elif found := re.fullmatch(r"/schemas/guids/([-0-9a-f]{36})", request.path):
+            entries, number, code = self.schemas, uuid.UUID(found[1]).int, 40403
         elif found := re.fullmatch(r"/subjects/([^/]+)/versions/(\d+)(\?.*)?", request.path):
             entries, number, code = self.subjects.get(urllib.parse.unquote(found[1]), []), int(found[2]), 40402
         else:

@@ -2,11 +2,13 @@
 import base64
 import datetime
 import decimal
+import importlib
 import io
 import itertools
 import json
 import math
 import os
+import pkgutil
 import random
 import struct
 import subprocess
@@ -15,6 +17,7 @@ import zlib
 
 import avro.io
 import avro.schema
+import google.type
 import pytest
 from google.protobuf import descriptor_pb2, descriptor_pool, duration_pb2, json_format, message_factory
 from google.protobuf import struct_pb2, timestamp_pb2, wrappers_pb2
@@ -317,7 +320,7 @@ def proto_expected(message):
             expected[field.name] = [proto_expected_item(field, item) for item in value]
         else:
             expected[field.name] = None if field.has_presence and not message.HasField(field.name) else proto_expected_item(field, value)
-    return expected["value"] if name.endswith("Value") else expected
+    return expected["value"] if name.endswith("Value") and name != "EnumValue" else expected
 
 
 def message_names(messages):
@@ -346,3 +349,43 @@ def test_protobuf_is_read_as_its_library_reads_it(decode, tmp_path, seed):
         for schemas in texts, descriptors:
             for ours, theirs in zip(decode("PROTOBUF", schemas, records), expected):
                 assert ours == theirs, texts
+
+
+def test_googles_common_types_need_no_reference(decode):
+    """All but those that are read as dates and times, and descriptor.proto."""
+    rng = random.Random(1)
+    modules = [f"google.type.{module.name}" for module in pkgutil.iter_modules(google.type.__path__)]
+    modules += [f"google.protobuf.{name}_pb2" for name in ("any", "api", "empty", "field_mask", "source_context", "type")]
+    assert len(modules) >= 23
+    for file in (importlib.import_module(module).DESCRIPTOR for module in modules):
+        for name, kind in file.enum_types_by_name.items():
+            text = f'syntax = "proto3"; import "{file.name}"; message M {{ {file.package}.{name} v = 1; }}'
+            records = [CONFLUENT + bytes([0, 8, symbol.number]) for symbol in kind.values]
+            assert decode("PROTOBUF", [text], records) == [{"v": symbol.name} for symbol in kind.values]
+        for name in set(file.message_types_by_name) - {"Date", "TimeOfDay"}:
+            text = f'syntax = "proto3"; import "{file.name}"; message M {{ {file.package}.{name} v = 1; }}'
+            messages = [message_factory.GetMessageClass(file.message_types_by_name[name])() for _ in range(20)]
+            for message in messages:
+                proto_fill(rng, message)
+            records = [CONFLUENT + b"\0" + wrappers_pb2.BytesValue(value=message.SerializeToString() + b"\xa0\x06\x01").SerializeToString()
+                       for message in messages]
+            assert decode("PROTOBUF", [text], records) == [{"v": proto_expected(message)} for message in messages], name
+
+
+def test_large_and_deep_schemas_are_read(decode):
+    schema, value, text = '"int"', 1, "int32 part = 1;"
+    for level in range(100):
+        schema, value = f'{{"type": "record", "name": "P{level}", "fields": [{{"name": "part", "type": ["null", {schema}]}}]}}', {"part": value}
+    assert decode("AVRO", [schema], [CONFLUENT + b"\2" * 101]) == [value]
+    union = [{"type": "fixed", "name": f"{space}.F{number}", "size": 0} for number in range(1000) for space in "ab"[:1 + (number == 0)]]
+    assert decode("AVRO", [json.dumps(union)], [CONFLUENT + b"\2", CONFLUENT + b"\xd0\x0f"]) == [{"b.F0": "X''"}, {"F999": "X''"}]
+    for _ in range(100):
+        text = f"message M {{ {text} }}"
+    assert decode("PROTOBUF", [text], [CONFLUENT + b"\xc8\x01" + bytes(100) + b"\x08\1"]) == [{"part": 1}]
+
+
+def test_exports_and_groups_of_extensions_keep_the_indexes(decode):
+    exported = 'edition = "2024"; export message A { local enum E { X = 0; } E e = 1; export export = 2; } local message export {}'
+    assert decode("PROTOBUF", [exported], [CONFLUENT + b"\0\x08\0"]) == [{"e": "X", "export": None}]
+    extended = "message A { extensions 5 to 9; } extend A { optional group G = 5 { optional int32 g = 1; } } message B { optional int32 b = 1; }"
+    assert decode("PROTOBUF", [extended], [CONFLUENT + b"\2\4\x08\7"]) == [{"b": 7}]

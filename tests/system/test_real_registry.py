@@ -198,31 +198,33 @@ def test_glues_serializer(rig, readers, kafka):
     assert types_of(readers, table) == {"id": "long", "price": "double"}
 
 
-def avro_converter(apicurio):
-    """Apicurio's converter, set up to write Confluent's framing."""
-    settings = {"url": f"{apicurio}/apis/registry/v2", "auto-register": "true", "headers.enabled": "false", "as-confluent": "true", "use-id": "contentId"}
+def avro_converter(apicurio, framing):
+    """Apicurio's converter. By default it puts global IDs into headers."""
+    settings = {"url": f"{apicurio}/apis/registry/v2", "auto-register": "true"}
+    settings |= {"headers.enabled": "false", "as-confluent": "true", "use-id": "contentId"} if framing == "prefix" else {}
     return {name: value for part in ("key", "value") for name, value in (
         (f"{part}.converter", "io.apicurio.registry.utils.converter.AvroConverter"),
         *((f"{part}.converter.apicurio.registry.{setting}", value) for setting, value in settings.items()))}
 
 
-def test_debezium_in_avro_keeps_an_iceberg_table_equal_to_its_source(rig, readers, kafka, apicurio):
+@pytest.mark.parametrize("framing", ["prefix", "headers"])
+def test_debezium_in_avro_keeps_an_iceberg_table_equal_to_its_source(rig, readers, kafka, apicurio, framing):
     maven.prepare("debezium")
     columns = """id, customer, total::text, day::text, to_char(at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US') AS at, encode(photo, 'hex') AS photo"""
     with contextlib.closing(Postgres(settings=["wal_level=logical"])) as database:
         database.run("""CREATE TABLE orders (id int PRIMARY KEY, customer text, total numeric(9,2), day date, at timestamptz, photo bytea);
             INSERT INTO orders SELECT n, 'Zoë ' || n, n * 1.25, date '1969-12-01' + n, to_timestamp(n * 1000.5), int4send(n) FROM generate_series(1, 300) n""")
         client = kafka.java()
-        worker = {**{prefix + name: value for name, value in client.items() for prefix in ("", "producer.", "admin.")}, **avro_converter(apicurio),
-                  "offset.storage.file.filename": f"{rig.cluster.dir}/offsets", "listeners": f"http://127.0.0.1:{free_port()}",
+        worker = {**{prefix + name: value for name, value in client.items() for prefix in ("", "producer.", "admin.")}, **avro_converter(apicurio, framing),
+                  "offset.storage.file.filename": f"{rig.cluster.dir}/{framing}-offsets", "listeners": f"http://127.0.0.1:{free_port()}",
                   "plugin.discovery": "service_load"}
         connector = pathlib.Path(rig.cluster.dir, "connector.properties")
         connector.write_text("".join(f"{name}={value}\n" for name, value in {
-            "name": "shop", "connector.class": "io.debezium.connector.postgresql.PostgresConnector", "plugin.name": "pgoutput", "topic.prefix": "shop",
+            "name": "shop", "connector.class": "io.debezium.connector.postgresql.PostgresConnector", "plugin.name": "pgoutput", "topic.prefix": framing,
             "database.hostname": database.host, "database.port": database.port, "database.user": "weir", "database.dbname": "postgres",
             "schema.name.adjustment.mode": "avro"}.items()))
-        stream = kafka.create_topic(partitions=3, name="shop.public.orders")
-        table = deliver(rig, "orders", stream, "apicurio", "--input-format", "debezium-json", "--unique-keys", "id")
+        stream = kafka.create_topic(partitions=3, name=f"{framing}.public.orders")
+        table = deliver(rig, framing, stream, "apicurio", "--input-format", "debezium-json", "--unique-keys", "id")
 
         with java_tool(rig.cluster, "debezium", "org.apache.kafka.connect.cli.ConnectStandalone", worker, connector) as connect:
             connect.wait("the table exists", lambda: readers.load(table))
@@ -236,7 +238,7 @@ def test_debezium_in_avro_keeps_an_iceberg_table_equal_to_its_source(rig, reader
 
     assert types_of(readers, table) == {"id": "int", "customer": "string", "total": "decimal(9,2)", "day": "date", "at": "timestamptz",
                                         "photo": "binary", "weight": "double"}
-    assert rig.cluster.json("weirctl", "delivery", "describe", "orders")["counts"]["rejected"] == 0
+    assert rig.cluster.json("weirctl", "delivery", "describe", framing)["counts"]["rejected"] == 0
 
 
 def test_the_guide(rig, readers, kafka, apicurio):

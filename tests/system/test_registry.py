@@ -13,8 +13,8 @@ from confluent_kafka import Producer
 from delivery_trouble import Rig
 from harness import Subscriber, policy, unique, wait_until
 from harness.iceberg import Lakehouse
-from harness.postgres import Postgres
-from harness.registry import Registry, avro, avro_record, confluent_header
+from harness.postgres import Postgres, free_port
+from harness.registry import Registry, avro, avro_record, confluent_header, guid_header
 from harness.tls import TlsServer, new_certificate
 
 pytestmark = pytest.mark.cluster(kafka=True, controllers=1, deliveries=1)
@@ -59,10 +59,10 @@ class Flow:
         self.registry.define(self.rig.cluster, self.name, *options, verb=verb, **more)
 
     def put(self, *records):
-        """Each is a value, or a key and a value."""
+        """Each is a value, or a key and a value, or these and headers."""
         for record in records:
-            key, value = record if isinstance(record, tuple) else (None, record)
-            self.producer.produce(self.name, value, key)
+            key, value, *headers = record if isinstance(record, tuple) else (None, record)
+            self.producer.produce(self.name, value, key, headers=dict(*headers))
         assert self.producer.flush(60) == 0
 
     def ctl(self, verb, *words, check=True):
@@ -87,6 +87,12 @@ class Flow:
 
     def errors(self):
         return {base64.b64decode(error["rawData"]): error["errorMessage"] for error in map(json.loads, self.rig.lines(f"{self.name}-errors"))}
+
+    def query(self, columns, select, formats="VALUE_FORMAT = 'AVRO'"):
+        """The rows' values, and the summary."""
+        done = self.rig.cluster.run("weir", "sql", "--until-now", "-c", f"""CREATE STREAM s ({columns})
+            WITH (KAFKA_TOPIC = '{self.name}', {formats}, REGISTRY = '{self.name}'); SELECT {select} FROM s""")
+        return [list(line["row"].values()) for line in map(json.loads, done.stdout.splitlines()) if "row" in line], done.stderr
 
     def types(self, readers):
         table = readers.load(str(self.folder))["metadata"]
@@ -124,6 +130,77 @@ def test_three_formats_with_references_become_json(flow):
     flow.counts(4, rejected=1)
     assert flow.lines() == [{"id": 1, "weight": {"unit": "LB"}}, {"id": 2, "place": {"city": "Oslo"}}, {"id": 3}, {"id": 4}]
     assert "schema ID 3" in flow.errors()[cut]
+
+
+@pytest.mark.main
+def test_ids_in_headers(flow):
+    """The first value begins like a prefix, and the last one is empty."""
+    sparse = flow.registry.add(avro_record("Note", a=["null", "int"], b=["null", "int"], id="long", note="string"))
+    proto = flow.registry.add('syntax = "proto3"; message Other {} message Note { int64 id = 1; string note = 2; }', "PROTOBUF")
+    key = {"__key_schema_id": guid_header(flow.registry.add('"long"'))}
+    content_id = {"apicurio.value.contentId": bytes(4) + proto[1:], "apicurio.value.msgType": "Note"}
+    flow.put((avro(7), avro(0, 0, 1, "n1"), {"__value_schema_id": guid_header(sparse), **key}),
+             (avro(8), avro(0, 0, 2, "n2"), {"__value_schema_id": sparse, **key}),
+             (avro(9), b"\x08\3", content_id | key), (avro(10), b"\6\x0a\4Note\x08\4", content_id | key),
+             (avro(11), b"?", {"__value_schema_id": b"\7", **key}),
+             (avro(12), b"", {"__value_schema_id": guid_header(proto) + avro(1, 1), **key}))
+    wanted = [[7, 1], [8, 2], [9, 3], [10, 4], [12, 0]]
+    flow.deliver("lake", "--metadata", "k=key")
+    flow.counts(5, rejected=1)
+    assert sorted([int(line["k"]), line["id"]] for line in flow.lines()) == wanted
+    assert "__value_schema_id" in flow.errors()[b"?"]
+    rows, summary = flow.query("k BIGINT KEY, id BIGINT", "k, id", "FORMAT = 'AVRO'")
+    assert sorted(rows) == wanted and "1 error" in summary
+    assert '"note":"n1"' in flow.rig.cluster.run("weir", "get", flow.name, "--registry", flow.name, check=False).stdout
+
+
+def test_an_id_in_a_header_is_named_and_survives_a_retry(flow):
+    flow.put((None, avro(1, "n1"), {"__value_schema_id": guid_header(flow.registry.add(ID_AND_NOTE))}))
+    flow.deliver("directory", "--columns", "id bigint", decodes=False)
+    flow.counts(0, rejected=1)
+    assert "__value_schema_id" in flow.rig.cluster.run("weir", "rejected", "list", "--delivery", flow.name).stdout
+    flow.ctl("update", "--registry", flow.name)
+    flow.rig.cluster.run("weir", "rejected", "retry", "--delivery", flow.name)
+    wait_until(lambda: (flow.folder / "data").exists(), 30, lambda: flow.ctl("describe").stdout)
+
+
+def test_the_next_url_of_a_list_is_tried(flow):
+    with Registry() as broken:
+        broken.outage = 503
+        urls = f"http://127.0.0.1:{free_port()},{broken.url}, {flow.registry.url}/"
+        flow.rig.ctl("target", "update", flow.name, "--registry", urls)
+        flow.put(flow.registry.add(ID_AND_NOTE) + avro(1, "n1"))
+        flow.deliver("lake")
+        flow.counts(1)
+        assert broken.requests
+    done = flow.rig.cluster.run("weir", "sql", "--until-now", "-c", f"""CREATE TABLE s (id BIGINT) WITH ('connector' = 'kafka',
+        'topic' = '{flow.name}', 'format' = 'avro-confluent', 'avro-confluent.url' = '{flow.registry.url}'); SELECT id FROM s""")
+    assert '"id":1' in done.stdout
+    assert "several between commas" in flow.rig.ctl("target", "update", flow.name, "--registry", urls + ",", check=False).stderr
+
+
+def test_a_schema_beyond_a_limit_is_refused_and_not_awaited(flow):
+    for number in range(257):
+        flow.registry.add(avro_record(f"Part{number}", id="long"), subject=f"part{number}")
+    beyond = {flow.registry.add(ID_AND_NOTE, references={f"Part{n}": f"part{n}" for n in range(257)}): "256 references",
+              flow.registry.add(ID_AND_NOTE | {"doc": "x" * (5 << 20)}): "4 MiB",
+              flow.registry.add(ID_AND_NOTE | {"doc": "x" * (17 << 20)}): "4 MiB"}
+    flow.put(*(header + avro(1, "n1") for header in beyond), flow.registry.add(ID_AND_NOTE | {"doc": "x" * 4_000_000}) + avro(2, "n2"))
+    flow.deliver("lake")
+    flow.counts(1, rejected=3)
+    assert all(beyond[record[:5]] in message for record, message in flow.errors().items())
+    rows, summary = flow.query("id BIGINT", "id")
+    assert rows == [[2]] and "3 errors" in summary
+
+
+def test_a_json_schema_with_many_definitions(flow):
+    parts = {f"part{n}": {"type": "object", "properties": {"a": {"$ref": f"#/definitions/part{n + 1}"} if n % 4 < 3 else {"type": "integer"}}}
+             for n in range(20000)}
+    choices = {f"p{n}": {"$ref": f"#/definitions/part{n}"} for n in range(0, 20000, 2)}
+    flow.put(flow.registry.add({"type": "object", "definitions": parts, "properties": {"id": {"type": "integer"}, "all": {"properties": choices}}}, "JSON")
+             + b'{"id": 1}')
+    flow.deliver("lake")
+    flow.counts(1)
 
 
 def test_glue(flow):

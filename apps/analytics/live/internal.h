@@ -53,7 +53,7 @@ struct shard {
 
 /* What the registry has said of the schema of the last key, or of the last value. */
 struct known_schema {
-    struct framing framing; /* without its payload */
+    struct schema_id id;
     bool is_known;
     const struct serde_schema *schema; /* NULL: it cannot be used, because of `error` */
     struct error error;

@@ -8,14 +8,14 @@
 #include "base/cleanup.h"
 #include "base/split.h"
 #include "lib/delivery/spec/target.h"
+#include "lib/record/details.h"
+#include "lib/record/scalar.h"
 
 /* ---- schemas ---- */
 
 static bool names_schema(const struct known_schema *known, const struct framing *framing)
 {
-    return known->is_known && known->framing.kind == framing->kind &&
-           known->framing.schema_id == framing->schema_id &&
-           memcmp(known->framing.version_id, framing->version_id, UUID_BYTES) == 0;
+    return known->is_known && schema_id_equal(&known->id, &framing->id);
 }
 
 static const struct serde_schema *find_known_schema(void *context, const struct framing *framing,
@@ -36,16 +36,17 @@ static const struct serde_schema *find_known_schema(void *context, const struct 
 
 /* False: the record must wait. */
 static bool fetch_schema(struct live_schemas *schemas, struct known_schema *known,
-                         struct bytes data)
+                         const struct weir_record_details *details, struct bytes data,
+                         enum framing_part part)
 {
     struct framing framing;
-    if (!framing_read(data, &framing) || names_schema(known, &framing)) {
+    if (!details_framing(details, data, part, &framing) || names_schema(known, &framing)) {
         return true;
     }
     known->schema = NULL;
     enum status status =
         registry_find(schemas->registry, &framing, 0, &known->schema, &known->error);
-    known->framing = framing;
+    known->id = framing.id;
     known->is_known = !registry_must_wait(status);
     schemas->is_waiting = !known->is_known;
     if (status == STATUS_UNAVAILABLE) {
@@ -113,9 +114,10 @@ bool parts_of_record(struct live *live, size_t number, const struct weir_read_re
     *out = room;
     struct bytes data = bytes_of(record->data, record->data_size);
     return !schemas->registry ||
-           ((!input->format.has_schema || fetch_schema(schemas, &schemas->value, data)) &&
+           ((!input->format.has_schema ||
+             fetch_schema(schemas, &schemas->value, details, data, FRAMING_VALUE)) &&
             (!record_needs_key_schema(input->reader, data) ||
-             fetch_schema(schemas, &schemas->key, room->key)));
+             fetch_schema(schemas, &schemas->key, details, room->key, FRAMING_KEY)));
 }
 
 /* ---- which registry ---- */
@@ -125,13 +127,16 @@ static struct bytes without_last_slash(struct bytes url)
     return bytes_of(url.data, url.size - (url.size > 0 && url.data[url.size - 1] == '/'));
 }
 
-/* Kafka's serializers take several URLs between commas. */
-static bool selects_url(struct bytes urls, const char *url)
+/* Kafka's serializers take several URLs between commas, and so does a target. One in common will do. */
+static bool selects_url(struct bytes urls, const char *of_target)
 {
     bool selects = urls.size == 0;
     while (!selects && urls.size > 0) {
-        selects = is_same_in_any_case(without_last_slash(bytes_split(&urls, ',')),
-                                      without_last_slash(bytes_of_string(url)));
+        struct bytes url = without_last_slash(scalar_trimmed(bytes_split(&urls, ',')));
+        for (struct bytes own = bytes_of_string(of_target); !selects && own.size > 0;) {
+            selects = is_same_in_any_case(
+                url, without_last_slash(scalar_trimmed(bytes_split(&own, ','))));
+        }
     }
     return selects;
 }

@@ -6,6 +6,7 @@
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/minmax.h"
+#include "lib/record/details.h"
 
 enum { FURTHER_SAMPLE_MS = 5000 };
 
@@ -46,26 +47,27 @@ static void open_sample_registry(struct sampling *s)
 }
 
 /* A record that does not fit its schema is left out. False: the schema cannot be fetched. */
-static bool sample_framed(struct sampling *s, const struct weir_records *records, size_t index)
+static bool sample_framed(struct sampling *s, const struct framing *framing,
+                          const struct weir_record_details *details)
 {
-    const struct weir_read_record *record = &records->records[index];
-    const struct weir_record_details *details = weir_records_details(records, index);
+    struct framing of_key;
     uint32_t wait_ms = s->request->timeout_ms;
     AUTO(buf_release) struct buf value = {0};
     AUTO(buf_release) struct buf key = {0};
     struct decoded_record decoded = {0};
     struct error why;
     open_sample_registry(s);
-    enum status status = registry_decode(s->registry, bytes_of(record->data, record->data_size),
-                                         wait_ms, &value, &decoded.value_schema, &s->undecoded);
+    enum status status = registry_decode(s->registry, framing, wait_ms, &value,
+                                         &decoded.value_schema, &s->undecoded);
     if (status != STATUS_OK) {
         s->undecoded.status = status;
         return !registry_must_wait(status);
     }
-    if (details && decoded.value_schema) {
-        status_ignore(registry_decode(s->registry, bytes_of(details->key, details->key_size),
-                                      wait_ms, &key, &decoded.key_schema, &why),
-                      "a key that cannot be decoded gets no columns");
+    if (details && decoded.value_schema &&
+        details_framing(details, details_key(details), FRAMING_KEY, &of_key)) {
+        status_ignore(
+            registry_decode(s->registry, &of_key, wait_ms, &key, &decoded.key_schema, &why),
+            "a key that cannot be decoded gets no columns");
     }
     decoded.value = buf_bytes(&value);
     sample_add_decoded(s->sample, &decoded);
@@ -90,11 +92,14 @@ static enum weir_status sample_shard(struct sampling *s, struct weir_reader *rea
             struct bytes record = bytes_of(records->records[k].data, records->records[k].data_size);
             bool is_wanted = is_first && s->most > 0;
             s->most -= is_wanted;
-            bool is_framed = s->request->choice && framing_read(record, &(struct framing){0});
+            const struct weir_record_details *details = weir_records_details(records, k);
+            struct framing framing;
+            bool is_framed =
+                s->request->choice && details_framing(details, record, FRAMING_VALUE, &framing);
             s->has_plain |= !is_framed && record.size > 0 && !sample_stated(sample);
             if (!is_framed || s->has_plain) {
                 (is_wanted ? sample_add : sample_add_further)(sample, record);
-            } else if (is_wanted && !sample_framed(s, records, k)) {
+            } else if (is_wanted && !sample_framed(s, &framing, details)) {
                 weir_records_free(records);
                 return call_fail(error, WEIR_UNAVAILABLE, s->undecoded.text);
             }

@@ -27,7 +27,7 @@ static void find_registry(struct decoder *decoder)
 }
 
 /* Replaces `out` by the JSON of a framed key or value, which is its `part`. False: it has a problem. */
-static bool decode_part(struct decoder *decoder, const char *part, struct bytes framed,
+static bool decode_part(struct decoder *decoder, const char *part, const struct framing *framed,
                         struct buf *out, struct shown_record *shown)
 {
     struct error why = {0};
@@ -58,20 +58,20 @@ struct shown_record decoder_show(struct decoder *decoder, const struct weir_read
     const struct bytes key =
         details != NULL ? details_key(details) : bytes_of(record->key, record->key_size);
     struct framing framing;
-    bool is_framed = framing_read(data, &framing);
-    if (is_framed && decode_part(decoder, "value", data, &decoder->data, &shown)) {
+    bool is_framed = details_framing(details, data, FRAMING_VALUE, &framing);
+    if (is_framed && decode_part(decoder, "value", &framing, &decoder->data, &shown)) {
         shown.is_data_decoded = true;
         shown.readable.data = decoder->data.data;
         shown.readable.data_size = decoder->data.size;
     }
-    if (!decoder->decodes_keys || !framing_read(key, &framing)) {
+    if (!decoder->decodes_keys || !details_framing(details, key, FRAMING_KEY, &framing)) {
         return shown;
     }
-    if (decode_part(decoder, "key", key, &decoder->key, &shown)) {
+    if (decode_part(decoder, "key", &framing, &decoder->key, &shown)) {
         shown.is_key_decoded = true;
         shown.readable.key = decoder->key.data;
         shown.readable.key_size = decoder->key.size;
-    } else if (!is_framed) {
+    } else if (!is_framed && framing.header == NULL) {
         shown.problem = NULL; /* a large number of Kafka's LongSerializer begins like a header */
         shown.may_decode_later = false;
     }

@@ -65,7 +65,8 @@ static enum status choose_output(struct pick *pick, const struct program *progra
                                      .registry_name = registry,
                                      .decodes_keys = pick->decoding == DECODE_AS_ASKED &&
                                                      (!is_plain || pick->key != NULL)};
-    pick->needs_details = pick->shows_details || pick->format != NULL || pick->decoder.decodes_keys;
+    pick->needs_details = pick->shows_details || pick->format != NULL ||
+                          pick->decoding != DECODE_NEVER; /* a schema's ID can be in a header */
     return STATUS_OK;
 }
 

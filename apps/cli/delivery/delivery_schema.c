@@ -246,13 +246,18 @@ static enum weir_status sample_framed(const struct program *program, struct samp
     AUTO(buf_release) struct buf value = {0};
     const struct serde_stated *stated = NULL;
     struct error why;
+    const struct weir_record_details *details = &sample->values.details;
+    struct framing framing;
     if (sample->metadata.count > 0 &&
-        registry_decode(sample->registry, sample->values.key, program_left_ms(program), &key, NULL,
-                        &why) == STATUS_OK) {
+        details_framing(details, sample->values.key, FRAMING_KEY, &framing) &&
+        registry_decode(sample->registry, &framing, program_left_ms(program), &key, NULL, &why) ==
+            STATUS_OK) {
         sample->values.key = buf_bytes(&key);
     }
-    enum status status =
-        registry_decode(sample->registry, record, program_left_ms(program), &value, &stated, &why);
+    enum status status = details_framing(details, record, FRAMING_VALUE, &framing)
+                             ? registry_decode(sample->registry, &framing, program_left_ms(program),
+                                               &value, &stated, &why)
+                             : STATUS_NOT_FOUND;
     if (status == STATUS_INVALID) {
         sample->undecoded = why;
         sample->unreadable++;

@@ -2,6 +2,7 @@
 
 #include "apps/delivery/record/tombstone.h"
 #include "lib/delivery/spec/metadata.h"
+#include "lib/record/details.h"
 
 void decoding_release(struct decoding *room)
 {
@@ -22,12 +23,12 @@ static bool needs_key(const struct spec *spec, struct bytes value)
 }
 
 /* As registry_decode(), into an emptied buffer. */
-static enum status decode_part(struct registry *registry, struct bytes data, uint32_t wait_ms,
-                               struct buf *out, const struct serde_stated **out_stated,
-                               struct error *error)
+static enum status decode_part(struct registry *registry, const struct framing *framing,
+                               uint32_t wait_ms, struct buf *out,
+                               const struct serde_stated **out_stated, struct error *error)
 {
     out->size = 0;
-    enum status status = registry_decode(registry, data, wait_ms, out, out_stated, error);
+    enum status status = registry_decode(registry, framing, wait_ms, out, out_stated, error);
     if (status == STATUS_OK && out->size > RECORD_UNPACKED_MAX) {
         return error_set(error, STATUS_INVALID, "as JSON it is larger than 20 MiB");
     }
@@ -37,22 +38,26 @@ static enum status decode_part(struct registry *registry, struct bytes data, uin
 enum status record_decode(const struct spec *spec, struct registry *registry, uint32_t wait_ms,
                           struct source_record *record, struct decoding *room, struct error *error)
 {
-    struct framing framing;
+    const struct weir_record_details *details = record->details;
+    struct framing value, key;
     struct record_decoded decoded = {0};
     const char *part = "value";
-    bool has_framed_key = framing_read(record->key.text, &framing);
-    if ((!has_framed_key && !framing_read(record->data, &framing)) || !spec_decodes(spec)) {
+    bool has_framed_value = details_framing(details, record->data, FRAMING_VALUE, &value);
+    bool has_framed_key = details_framing(
+        details, details != NULL ? details_key(details) : record->key.text, FRAMING_KEY, &key);
+    if ((!has_framed_key && !has_framed_value) || !spec_decodes(spec)) {
         return STATUS_OK;
     }
-    enum status status =
-        decode_part(registry, record->data, wait_ms, &room->value, &decoded.stated, error);
+    enum status status = has_framed_value ? decode_part(registry, &value, wait_ms, &room->value,
+                                                        &decoded.stated, error)
+                                          : STATUS_NOT_FOUND;
     if (status == STATUS_OK) {
         decoded.value = buf_bytes(&room->value);
     }
     if ((status == STATUS_OK || status == STATUS_NOT_FOUND) && has_framed_key &&
         needs_key(spec, status == STATUS_OK ? decoded.value : record->data)) {
         part = "key";
-        status = decode_part(registry, record->key.text, wait_ms, &room->key, NULL, error);
+        status = decode_part(registry, &key, wait_ms, &room->key, NULL, error);
         record->key.text = status == STATUS_OK ? buf_bytes(&room->key) : record->key.text;
     }
     if (registry_must_wait(status)) {

@@ -1,12 +1,15 @@
 #include "apps/delivery/registry/registry.h"
 
-#include <inttypes.h>
+#include <string.h>
 
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/json_tree.h"
+#include "base/minmax.h"
+#include "base/split.h"
 #include "base/url.h"
 #include "lib/objects/exchange.h"
+#include "lib/record/scan.h"
 #include "lib/serde/serde.h"
 #include "proto/schema/registry.pb-c.h"
 
@@ -15,7 +18,7 @@ enum { FETCH_MS = 15000, FETCH_TEXTS_MAX = SERDE_REFERENCES_MAX + 1 };
 /* A schema with its references, which are fetched in the order in which they are met. */
 struct fetching {
     struct connector *http;
-    const struct target *target;
+    const struct target *target; /* with one URL */
     struct arena arena;
     uint64_t until_ms; /* steady */
     struct bytes language;
@@ -27,6 +30,12 @@ struct fetching {
 static void fetching_release(struct fetching *f)
 {
     arena_release(&f->arena);
+}
+
+static enum status refuse_size(struct error *error)
+{
+    return error_set(error, STATUS_TOO_LARGE, "with its references it is larger than %d MiB",
+                     SERDE_SCHEMA_BYTES_MAX >> 20);
 }
 
 static struct bytes text_of_member(const struct node *object, const char *name)
@@ -58,7 +67,8 @@ static enum status run_request(struct fetching *f, struct exchange *x, const str
                    &(struct error){0}) != STATUS_OK) {
         *out = NULL;
     }
-    return connector_explain(f->http, f->target, status, error);
+    return x->is_too_large ? refuse_size(error)
+                           : connector_explain(f->http, f->target, status, error);
 }
 
 /* For a response that has no schema, and is not the registry's word that there is none. */
@@ -74,7 +84,7 @@ static enum status explain_response(const struct fetching *f, const struct excha
                          url_shown(f->target->url).text);
     }
     enum status status = exchange_refused(x, f->target, error);
-    return status == STATUS_NOT_FOUND ? STATUS_INVALID : status;
+    return status == STATUS_NOT_FOUND || status == STATUS_TOO_LARGE ? STATUS_INVALID : status;
 }
 
 static enum status keep_text(struct fetching *f, size_t index, struct bytes text,
@@ -83,9 +93,7 @@ static enum status keep_text(struct fetching *f, size_t index, struct bytes text
     f->texts[index].text =
         (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)text.data, .len = text.size};
     f->bytes += text.size;
-    return f->bytes <= SERDE_SCHEMA_BYTES_MAX
-               ? STATUS_OK
-               : error_set(error, STATUS_TOO_LARGE, "with its references it is larger than 4 MiB");
+    return f->bytes <= SERDE_SCHEMA_BYTES_MAX ? STATUS_OK : refuse_size(error);
 }
 
 /* ---- Confluent's API ---- */
@@ -110,18 +118,21 @@ static enum status want_text(struct fetching *f, struct bytes name, const char *
     return STATUS_OK;
 }
 
+/* A member of a reference, as a part of a path. */
+static const char *path_part(struct fetching *f, const struct node *reference, const char *name)
+{
+    AUTO(buf_release) struct buf part = {0};
+    f->arena.failed |= url_encode(text_of_member(reference, name), false, &part) != STATUS_OK;
+    return string_in(&f->arena, buf_bytes(&part));
+}
+
 /* A subject that was deleted softly still serves the schemas that refer to it. */
 static enum status want_reference(struct fetching *f, const struct node *reference,
                                   struct error *error)
 {
-    AUTO(buf_release) struct buf subject = {0};
-    AUTO(buf_release) struct buf version = {0};
-    f->arena.failed |=
-        url_encode(text_of_member(reference, "subject"), false, &subject) != STATUS_OK ||
-        url_encode(text_of_member(reference, "version"), false, &version) != STATUS_OK;
-    struct bytes path = arena_format(&f->arena, "subjects/%s/versions/%s?deleted=true",
-                                     string_in(&f->arena, buf_bytes(&subject)),
-                                     string_in(&f->arena, buf_bytes(&version)));
+    struct bytes path =
+        arena_format(&f->arena, "subjects/%s/versions/%s?deleted=true",
+                     path_part(f, reference, "subject"), path_part(f, reference, "version"));
     return want_text(f, text_of_member(reference, "name"), string_in(&f->arena, path), error);
 }
 
@@ -144,25 +155,38 @@ static bool says_no_such_id(const struct exchange *x, const struct node *respons
            code.data[4] >= '1' && code.data[4] <= '3';
 }
 
+/* As run_request(). `base` may end with a slash. */
+static enum status get_path(struct fetching *f, struct bytes base, const char *path,
+                            struct exchange *x, const struct node **out, struct error *error)
+{
+    int size = (int)base.size - (base.data[base.size - 1] == '/');
+    x->method = "GET";
+    x->url = string_in(&f->arena,
+                       arena_format(&f->arena, "%.*s/%s", size, (const char *)base.data, path));
+    enum status status = add_login(f, x);
+    return status == STATUS_OK ? run_request(f, x, out, error)
+                               : exchange_not_made(status, f->target, error);
+}
+
+static enum status explain_missing(const struct fetching *f, size_t index, struct error *error)
+{
+    return index == 0
+               ? error_set(error, STATUS_NOT_FOUND, "the registry does not have it")
+               : error_set(error, STATUS_INVALID, "the registry does not have its reference %.100s",
+                           f->texts[index].name);
+}
+
 static enum status fetch_text(struct fetching *f, size_t index, struct error *error)
 {
-    const char *url = f->target->url;
-    AUTO(exchange_release) struct exchange x = {.method = "GET"};
+    AUTO(exchange_release) struct exchange x = {0};
     const struct node *response = NULL;
-    x.url =
-        string_in(&f->arena, arena_format(&f->arena, "%s%s%s", url,
-                                          url[strlen(url) - 1] == '/' ? "" : "/", f->paths[index]));
-    enum status status = add_login(f, &x);
-    status = status == STATUS_OK ? run_request(f, &x, &response, error)
-                                 : exchange_not_made(status, f->target, error);
+    enum status status =
+        get_path(f, bytes_of_string(f->target->url), f->paths[index], &x, &response, error);
     if (status != STATUS_OK) {
         return status;
     }
     if (says_no_such_id(&x, response)) {
-        return index == 0 ? error_set(error, STATUS_NOT_FOUND, "the registry does not have it")
-                          : error_set(error, STATUS_INVALID,
-                                      "the registry does not have its reference %.100s",
-                                      f->texts[index].name);
+        return explain_missing(f, index, error);
     }
     const struct node *text = node_get(response, "schema");
     if (x.code != 200 || text == NULL || text->kind != NODE_STRING) {
@@ -180,16 +204,75 @@ static enum status fetch_text(struct fetching *f, size_t index, struct error *er
     return status;
 }
 
-static enum status fetch_from_confluent(struct fetching *f, struct bytes id, struct error *error)
+/* ---- Apicurio's own API, which alone knows global IDs ---- */
+
+/* Not all of its releases tell the language with the text. */
+static const char *language_of(struct bytes text)
 {
-    uint32_t number = 0;
-    for (size_t i = 0; i < id.size; i++) {
-        number = number << 8 | id.data[i];
+    AUTO(arena_release) struct arena arena = {.limit = ARENA_REQUEST_LIMIT};
+    struct json_reader json = scan_of(text, &arena);
+    struct node schema = {0};
+    json.depth_max = SERDE_TEXT_DEPTH_MAX;
+    uint8_t first = json_peek(&json);
+    if (first != '{' || node_read(&json, &arena, &schema) != STATUS_OK) {
+        return first == '{' || first == '[' || first == '"' ? "AVRO" : "PROTOBUF";
     }
-    struct bytes path = arena_format(&f->arena, "schemas/ids/%" PRIu32, number);
-    enum status status = want_text(f, bytes_of("", 0), string_in(&f->arena, path), error);
-    for (size_t i = 0; i < f->count && status == STATUS_OK; i++) {
-        status = fetch_text(f, i, error);
+    return node_get(&schema, "$schema") != NULL || node_get(&schema, "type") == NULL ||
+                   bytes_equal(text_of_member(&schema, "type"), bytes_of_string("object"))
+               ? "JSON"
+               : "AVRO";
+}
+
+static enum status want_artifact(struct fetching *f, const struct node *reference,
+                                 struct error *error)
+{
+    const struct node *group = node_get(reference, "groupId");
+    struct bytes path = arena_format(
+        &f->arena, "groups/%s/artifacts/%s/versions/%s",
+        group != NULL && group->kind == NODE_STRING ? path_part(f, reference, "groupId")
+                                                    : "default",
+        path_part(f, reference, "artifactId"), path_part(f, reference, "version"));
+    return want_text(f, text_of_member(reference, "name"), string_in(&f->arena, path), error);
+}
+
+static enum status fetch_artifact(struct fetching *f, size_t index, struct error *error)
+{
+    AUTO(exchange_release) struct exchange x = {0};
+    AUTO(exchange_release) struct exchange listing = {0};
+    const char *url = f->target->url, *api = strstr(url, "/apis/ccompat/");
+    const struct node *response = NULL;
+    if (api == NULL) {
+        return error_set(
+            error, STATUS_INVALID,
+            "it is a global ID of Apicurio, but the target's URL lacks /apis/ccompat/");
+    }
+    struct bytes base = arena_format(&f->arena, "%.*s/apis/registry/v2", (int)(api - url), url);
+    const char *list =
+        string_in(&f->arena, arena_format(&f->arena, "%s/references", f->paths[index]));
+    enum status status = f->arena.failed ? error_set(error, STATUS_NO_MEMORY, "out of memory")
+                                         : get_path(f, base, f->paths[index], &x, &response, error);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    struct bytes exception = text_of_member(response, "name");
+    if (x.code != 200 || x.answer.size == 0) {
+        return x.code == 404 && (bytes_are(exception, "ArtifactNotFoundException") ||
+                                 bytes_are(exception, "ContentNotFoundException") ||
+                                 bytes_are(exception, "VersionNotFoundException"))
+                   ? explain_missing(f, index, error)
+                   : explain_response(f, &x, error);
+    }
+    struct bytes text = arena_copy(&f->arena, buf_bytes(&x.answer));
+    f->language = index == 0 ? bytes_of_string(language_of(text)) : f->language;
+    status = keep_text(f, index, text, error);
+    status = status == STATUS_OK ? get_path(f, base, list, &listing, &response, error) : status;
+    if (status == STATUS_OK &&
+        (listing.code != 200 || response == NULL || response->kind != NODE_LIST)) {
+        return explain_response(f, &listing, error);
+    }
+    NODE_FOR_EACH(reference, status == STATUS_OK ? response : NULL)
+    {
+        status = status == STATUS_OK ? want_artifact(f, reference, error) : status;
     }
     return status;
 }
@@ -250,28 +333,56 @@ static enum status fetch_from_glue(struct fetching *f, struct bytes id, struct e
     return keep_text(f, 0, text->text, error);
 }
 
-enum status registry_fetch(struct connector *http, const struct target *target, struct bytes id,
-                           struct buf *out, struct error *error)
+/* ---- any registry ---- */
+
+static enum status fetch_texts(struct fetching *f, struct bytes id, struct error *error)
+{
+    struct schema_id named = {.size = (uint8_t)id.size};
+    char text[UUID_TEXT_BYTES];
+    if (id.size == SCHEMA_ID_GLUE) {
+        return fetch_from_glue(f, id, error);
+    }
+    if (id.size == 0 || id.size > sizeof(named.bytes)) {
+        return error_set(error, STATUS_INVALID, "weir-delivery does not know such IDs");
+    }
+    memcpy(named.bytes, id.data, id.size);
+    schema_id_write(&named, text);
+    bool is_global = id.size == SCHEMA_ID_GLOBAL;
+    struct bytes path = arena_format(&f->arena, "%s/%s",
+                                     is_global                   ? "ids/globalIds"
+                                     : id.size == SCHEMA_ID_GUID ? "schemas/guids"
+                                                                 : "schemas/ids",
+                                     text);
+    enum status status = want_text(f, bytes_of("", 0), string_in(&f->arena, path), error);
+    for (size_t i = 0; i < f->count && status == STATUS_OK; i++) {
+        status = (is_global ? fetch_artifact : fetch_text)(f, i, error);
+    }
+    return status;
+}
+
+static enum status fetch_from_server(struct connector *http, const struct target *server,
+                                     struct bytes id, uint64_t until_ms, struct buf *out,
+                                     struct error *error)
 {
     AUTO(fetching_release)
     struct fetching f = {.http = http,
-                         .target = target,
-                         .arena = {.limit = ARENA_REQUEST_LIMIT},
-                         .until_ms = clock_steady_ms() + FETCH_MS,
+                         .target = server,
+                         .arena = {.limit = (size_t)4 * ARENA_REQUEST_LIMIT},
+                         .until_ms = until_ms,
                          .language = bytes_of_string("AVRO")};
-    enum status status = id.size == UUID_BYTES ? fetch_from_glue(&f, id, error)
-                                               : fetch_from_confluent(&f, id, error);
-    if (status != STATUS_OK) {
-        return status;
-    }
     Weir__RegistryText *texts[FETCH_TEXTS_MAX];
     Weir__RegistrySchema schema = WEIR__REGISTRY_SCHEMA__INIT;
-    for (size_t i = 0; i < f.count; i++) {
-        texts[i] = &f.texts[f.count - 1 - i];
+    enum status status = fetch_texts(&f, id, error);
+    if (status == STATUS_TOO_LARGE) {
+        schema.refusal = error->text;
+    } else if (status != STATUS_OK) {
+        return status;
+    }
+    for (size_t i = 0; status == STATUS_OK && i < f.count; i++) {
+        texts[schema.n_texts++] = &f.texts[f.count - 1 - i];
     }
     schema.language = string_in(&f.arena, f.language);
     schema.texts = texts;
-    schema.n_texts = f.count;
     size_t size = weir__registry_schema__get_packed_size(&schema);
     uint8_t *packed = arena_take_bytes(&f.arena, size);
     if (f.arena.failed ||
@@ -279,4 +390,26 @@ enum status registry_fetch(struct connector *http, const struct target *target, 
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
     return STATUS_OK;
+}
+
+enum status registry_fetch(struct connector *http, const struct target *target, struct bytes id,
+                           struct buf *out, struct error *error)
+{
+    struct target server = *target;
+    const uint64_t until_ms = clock_steady_ms() + FETCH_MS;
+    enum status status = STATUS_INVALID;
+    unsigned left = 1;
+    for (const char *at = target->url; *at != '\0'; at++) {
+        left += *at == ',';
+    }
+    for (const char *list = target->url;
+         status != STATUS_OK && status != STATUS_NOT_FOUND && status != STATUS_CANCELLED &&
+         registry_take_url(&list, server.url);
+         left--) {
+        uint64_t now_ms = min_u64(clock_steady_ms(), until_ms);
+        status =
+            fetch_from_server(http, &server, id, now_ms + (until_ms - now_ms) / left, out, error);
+    }
+    explicit_bzero(&server, sizeof(server));
+    return status;
 }

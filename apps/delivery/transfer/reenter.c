@@ -92,6 +92,7 @@ static enum status enter_with_key(const struct entering *e, enum stage stage,
     }
     bool has_origin = origin_read(buf_bytes(&copy), &origin);
     source.key.text = has_origin ? origin.key : source.partition_key;
+    source.details = has_origin ? &origin.details : NULL; /* a header may have the schema's ID */
     enum status status = stage == STAGE_RAW ? decode_until_done(e, &source, &room) : STATUS_OK;
     source.details = has_origin && room.key.size > 0 ? &origin.details : NULL;
     return status == STATUS_OK

@@ -10,13 +10,14 @@
 #include "controller/active/duty.h"
 #include "controller/context/definitions.h"
 #include "lib/delivery/spec/target.h"
+#include "proto/schema/command_version.h"
+#include "proto/wire/schema_id.h"
 
 #define ANSWER_STATE(name) WEIR__REGISTRY_ANSWER__STATE__##name
 
 enum {
     WANTS_MAX = 4096,
     WANTS_BYTES_MAX = 32 * 1024 * 1024,
-    WANT_ID_BYTES = 16,
     WANT_RETRY_MS = 1000,    /* after a failure */
     WANT_OUTDATED_MS = 5000, /* a failure that nobody has asked about since is not reported */
     WANT_UNTAKEN_MS = 5000,  /* then no worker seems to run */
@@ -30,7 +31,7 @@ struct want {
     struct list node; /* wants.all */
     uint64_t definition, changed_ms;
     char target[TARGET_ROLE_BYTES];
-    uint8_t id[WANT_ID_BYTES];
+    uint8_t id[SCHEMA_ID_BYTES_MAX];
     size_t id_size;
     enum { WANT_QUEUED, WANT_TAKEN, WANT_DONE } job;
     uint64_t job_ms;                   /* since when `job` has its value */
@@ -168,7 +169,14 @@ static enum status find_registry(const struct controller *c, Weir__RegistryJob *
         return error_set(error, STATUS_INVALID, "target %s was not created with --registry",
                          job->target);
     }
-    if (job->id.len == 0 || job->id.len == (target_is_glue(out) ? WANT_ID_BYTES : 4)) {
+    size_t size = job->id.len;
+    bool is_of_header = size == SCHEMA_ID_GUID || size == SCHEMA_ID_GLOBAL;
+    if (is_of_header && !command_version_is_known(c, COMMAND_VERSION_9)) {
+        /* A worker of 1.3 would fetch another schema. */
+        return error_set(error, STATUS_INVALID, "IDs in headers need the upgrade to be finished");
+    }
+    if (size == 0 ||
+        (target_is_glue(out) ? size == SCHEMA_ID_GLUE : size == SCHEMA_ID_NUMBER || is_of_header)) {
         return STATUS_OK;
     }
     return error_set(error, STATUS_INVALID, "target %s is %s", job->target,

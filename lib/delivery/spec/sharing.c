@@ -21,11 +21,18 @@ static struct bytes servers_of(const char *url)
     return bytes_of(hosts, strcspn(hosts, "/?"));
 }
 
+/* A registry can have several URLs between commas, and servers_of() sees only the first. */
+static bool has_several_urls(const char *url)
+{
+    const char *comma = memchr(url, ',', strcspn(url, "?"));
+    return comma != NULL && strstr(comma, "://") != NULL;
+}
+
 bool sharing_is_same_server(const char *url, const char *other)
 {
     struct bytes servers = servers_of(url);
     return strcmp(url, other) == 0 ||
-           (servers.size > 0 && bytes_equal(servers, servers_of(other)) &&
+           (servers.size > 0 && !has_several_urls(url) && bytes_equal(servers, servers_of(other)) &&
             strncmp(url, other, strcspn(url, ":") + 1) == 0);
 }
 

@@ -131,6 +131,9 @@ static inline bool target_is_glue(const struct target *target)
     return target_traits(target)->has_schemas && target->region[0] != '\0';
 }
 
+/* A registry's `url` is a list between commas. Takes the next off *list. False: there is none. */
+bool registry_take_url(const char **list, char out[TARGET_PATH_BYTES]);
+
 /* The names of the definition's secrets that hold the parts of the session token, in order. */
 extern const char *const target_token_parts[TARGET_TOKEN_PARTS];
 

@@ -63,9 +63,12 @@ void record_with_parts(struct record_reader *reader, struct bytes record,
 void record_value(struct record_reader *reader, struct bytes record,
                   const struct record_sink *sink);
 
+/* framing_find() for the value or the key of that record, which is `data`. */
+bool parts_framing(const struct record_parts *parts, struct bytes data, enum framing_part part,
+                   struct framing *out);
 /* The JSON of a key or value that has a registry's header, in the sink's arena. False: `why` has a clause
  * that can follow "because". */
-bool framed_as_json(struct bytes data, const struct schema_finder *schemas,
+bool framed_as_json(struct bytes data, enum framing_part part, const struct schema_finder *schemas,
                     const struct record_sink *sink, struct bytes *out, struct error *why);
 bool framed_key_as_json(const struct record_reader *reader, const struct record_sink *sink,
                         struct bytes *out, struct error *why);

@@ -151,7 +151,8 @@ bool key_read_column(struct record_reader *reader, size_t column, const struct r
         return read_plain_key(reader, column, sink, error);
     }
     bool must_be_framed = format == KEY_FORMAT_SCHEMA && parts->schemas;
-    if (!json->data && !must_be_framed && !framing_read(parts->key, &(struct framing){0})) {
+    if (!json->data && !must_be_framed &&
+        !parts_framing(parts, parts->key, FRAMING_KEY, &(struct framing){0})) {
         *json = parts->key;
     }
     if (!json->data && !framed_key_as_json(reader, sink, json, &why)) {
@@ -168,14 +169,15 @@ bool framed_key_as_json(const struct record_reader *reader, const struct record_
     bool is_json = reader->format.key_format == KEY_FORMAT_JSON;
     const struct schema_finder *schemas = is_json ? NULL : sink->parts->schemas;
     struct framing framing;
-    if (!schemas && framing_read(sink->parts->key, &framing) && !framing.is_compressed) {
+    if (!schemas && parts_framing(sink->parts, sink->parts->key, FRAMING_KEY, &framing) &&
+        !framing.is_compressed) {
         struct json_reader json = scan_of(framing.payload, NULL);
         if ((is_json || json_peek(&json) == '"') && scan_skip(&json, true) && json.at == json.end) {
             *out = framing.payload;
             return true;
         }
     }
-    return framed_as_json(sink->parts->key, schemas, sink, out, why);
+    return framed_as_json(sink->parts->key, FRAMING_KEY, schemas, sink, out, why);
 }
 
 bool key_has_stated_format(const struct record_reader *reader)

@@ -12,19 +12,27 @@
 
 /* ---- a registry's header ---- */
 
-bool framed_as_json(struct bytes data, const struct schema_finder *schemas,
+bool parts_framing(const struct record_parts *parts, struct bytes data, enum framing_part part,
+                   struct framing *out)
+{
+    bool is_empty = part == FRAMING_VALUE && data.size == 0;
+    return !(is_empty && parts->is_tombstone) &&
+           framing_find(is_empty ? bytes_of("", 0) : data, parts->headers, part, out);
+}
+
+bool framed_as_json(struct bytes data, enum framing_part part, const struct schema_finder *schemas,
                     const struct record_sink *sink, struct bytes *out, struct error *why)
 {
     AUTO(buf_release) struct buf json = {0};
     struct framing framing;
-    if (!framing_read(data, &framing)) {
+    if (!parts_framing(sink->parts, data, part, &framing)) {
         (void)error_set(why, STATUS_INVALID, "it lacks the header of a schema registry");
         return false;
     }
     const struct serde_schema *schema =
         schemas ? schemas->find(schemas->context, &framing, why) : NULL;
     enum status status =
-        schemas && !schema ? STATUS_INVALID : framed_decode(schema, data, &json, NULL, why);
+        schemas && !schema ? STATUS_INVALID : framed_decode(schema, &framing, &json, NULL, why);
     *out = status == STATUS_OK ? arena_copy(sink->arena, buf_bytes(&json)) : bytes_of(NULL, 0);
     if (status == STATUS_NO_MEMORY || (status == STATUS_OK && !out->data)) {
         sink->arena->failed = true;
@@ -233,10 +241,10 @@ void record_with_parts(struct record_reader *reader, struct bytes record,
         return;
     }
     const struct schema_finder *schemas = format->has_schema ? sink->parts->schemas : NULL;
-    bool is_framed =
-        schemas ? record.size > 0
-                : format->kind == RECORD_JSON && framing_read(record, &(struct framing){0});
-    if (is_framed && !framed_as_json(record, schemas, sink, &record, &why)) {
+    bool is_framed = (schemas && record.size > 0) ||
+                     ((schemas || format->kind == RECORD_JSON) &&
+                      parts_framing(sink->parts, record, FRAMING_VALUE, &(struct framing){0}));
+    if (is_framed && !framed_as_json(record, FRAMING_VALUE, schemas, sink, &record, &why)) {
         refuse_record(sink, "the record cannot be read", why.text);
         return;
     }

@@ -73,7 +73,7 @@ static enum status find_tombstone_key(const struct record_reader *reader,
     struct bytes key = sink->parts ? sink->parts->key : sink->key;
     *out =
         (struct record_key){key, bytes_equal(key, sink->key) && record_key_is_encoded_binary(key)};
-    if (sink->parts && framing_read(key, &(struct framing){0}) &&
+    if (sink->parts && parts_framing(sink->parts, key, FRAMING_KEY, &(struct framing){0}) &&
         !framed_key_as_json(reader, sink, &out->text, &cause)) {
         return error_set(why, STATUS_VALIDATION, "of its key: %s", cause.text);
     }

@@ -194,7 +194,7 @@ SERDE_TEST(recursion_is_followed_to_a_limit_and_stated_as_text)
     assert_has(decode(repeated("02", SERDE_DEPTH_MAX, "00")), ".next is nested more than 100 deep");
     assert_int_equal(error.status, STATUS_TOO_LARGE);
     assert_has(compile_with(SERDE_AVRO, repeated("[", 100000, ""), NULL),
-               "nested more than 64 deep");
+               "nested more than 512 deep");
 }
 
 SERDE_TEST(a_few_bytes_cannot_become_huge)
@@ -312,7 +312,7 @@ SERDE_TEST(a_protobuf_error_names_the_line_or_the_field)
     assert_has(compile_with(SERDE_PROTOBUF, "message M { int32 a = 1; bool b = 1; }", NULL),
                "M has two fields with the number 1");
     assert_has(compile_with(SERDE_PROTOBUF, repeated("message M {", 10000, ""), NULL),
-               "nested more than 32 deep");
+               "nested more than 100 deep");
     compile(SERDE_PROTOBUF,
             "syntax = `proto3`; message M { M inner = 1; string text = 2; Missing other = 3; }");
     assert_has(decode("00 0a03 120561"), "the Protobuf record's field inner.text is cut off");

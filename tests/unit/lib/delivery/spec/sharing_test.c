@@ -27,6 +27,8 @@ TEST(every_server_of_a_url_must_be_listed)
 TEST(another_path_is_the_same_server)
 {
     assert_true(sharing_is_same_server("https://a.example/x", "https://a.example/y?host=b"));
+    assert_false(
+        sharing_is_same_server("https://a.example/x,https://b.example", "https://a.example/x"));
     assert_false(sharing_is_same_server("http://a.example/x", "https://a.example/x"));
     assert_false(sharing_is_same_server("https://a.example:1/x", "https://a.example/x"));
     assert_false(sharing_is_same_server("postgresql://a/d?host=b", "postgresql://a/d"));
