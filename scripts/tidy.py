@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""What the compiler cannot see: sizes, layers, circles between folders, functions that nothing calls, banned words.
+"""What the compiler cannot see: sizes, layers, subjects, circles between folders, functions that nothing calls, banned words.
 
 usage: scripts/tidy.py [FILE...]     all tracked and new files when none is named
 
 Prints one line for each finding and exits with 1 if there is any."""
+import glob
 import os
 import re
 import subprocess
@@ -109,13 +110,12 @@ LAYERS = {
                                 "controller/core/site controller/state lib/kafka_topic lib/usage proto/route",
     "controller/state/watch": "proto/schema controller/state/db controller/core/moves",
     "controller/context": "lib/access lib/delivery/spec proto/net proto/schema controller/state/command controller/raft lib/iam lib/iam/rights proto/route "
-                          "controller/state controller/state/db controller/core controller/core/scaling controller/state/watch",
+                          "controller/state controller/state/db controller/core controller/core/scaling controller/state/watch lib/flow",
     "controller/active": "lib/identity lib/risk lib/access lib/delivery/spec lib/archive lib/iam lib/iam/rights lib/dynamodb proto/wire proto/net proto/schema "
                          "controller/core/balance controller/core/coordinator controller/core/site controller/state/command "
                          "controller/state/db lib/usage lib/analytics lib/team lib/oidc lib/kafka_topic proto/route "
                          "controller/context controller/core/election controller/core controller/core/lag controller/core/lease "
-                         "controller/core/moves controller/state controller/core/scaling controller/state/secret lib/delivery/spec lib/flow "
-                         "controller/active controller/active/*",
+                         "controller/core/moves controller/state controller/core/scaling controller/state/secret lib/delivery/spec lib/flow",
     "controller/gateway/iam": "lib/oidc lib/access lib/aws lib/iam lib/iam/rights proto/rpc proto/schema",
     "controller/gateway/kms": "lib/access lib/aws lib/iam/rights controller/state controller/state/secret",
     "controller/gateway": "lib/oidc lib/access lib/aws lib/iam lib/iam/rights proto/net proto/schema controller/active controller/active/* controller/context "
@@ -144,7 +144,13 @@ LAYERS = {
     "apps/topics/server": "apps/worker lib/access lib/objects client/consumer client/handle client/producer client/reader lib/delivery/spec lib/flow "
                           "lib/topics proto/schema",
 }
-LAYERS["controller/active/*"] = LAYERS["controller/active"]
+# The subjects of the active controller, each a folder in ACTIVE. A subject may use what ACTIVE itself may use, and the public header of
+# each subject before it.
+ACTIVE = "controller/active"
+SUBJECTS = ("cluster", "keys", "rights", "consumers", "queues", "archive", "site", "definitions", "teams", "streams", "health", "upgrade")
+SUBJECT_FILES_MAX = 30
+LAYERS |= {f"{ACTIVE}/{subject}": " ".join([LAYERS[ACTIVE], ACTIVE, *(f"{ACTIVE}/{earlier}" for earlier in SUBJECTS[:place])])
+           for place, subject in enumerate(SUBJECTS)}
 # Parts of several folders: any folder in them may use these, <weir/...> and others of the same part.
 PARTS = {
     "broker/kafka": "lib/access lib/aws lib/iam lib/iam/rights lib/kafka_batch lib/kafka_topic lib/oidc proto/* broker/gateway "
@@ -186,10 +192,9 @@ PUBLIC = ("lib/serde/framed.h", "lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/
           "client/admin/audit.h", "client/admin/token.h", "client/admin/whole.h", "client/admin/kafka_groups.h", "lib/team/stream_limits.h",
           "broker/stream/api/ordered.h", "broker/stream/shard/ordinals.h",
           "broker/stream/shard/floor.h", "client/admin/trim.h", "client/queue/by_id.h",
-          "client/admin/empty_shard.h", "controller/active/cluster/sizes.h", "controller/active/rights/providers.h", "controller/gateway/key_pairs.h",
+          "client/admin/empty_shard.h", "controller/gateway/key_pairs.h",
           "controller/gateway/verifiers.h",
-          "controller/core/election/backlog.h", "controller/active/cluster/copies.h", "controller/active/cluster/damage.h",
-          "controller/active/cluster/stamps.h",
+          "controller/core/election/backlog.h",
           "apps/topics/server/topics.h", "apps/worker/watch.h", "broker/queue/core/queue.h",
           "broker/queue/leader/ledgers.h", "broker/queue/router/front.h", "broker/replica/confirm_leader.h", "lib/sql/task/output.h",
           "broker/stream/shard/archive.h", "broker/stream/shard/payload_cache.h", "controller/raft/backup.h", "lib/sql/plan/partition.h",
@@ -198,7 +203,7 @@ PUBLIC = ("lib/serde/framed.h", "lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/
           "controller/state/db/rejected.h", "controller/state/command/rejected.h",
           "controller/state/db/flows.h", "lib/sql/record/nested.h", "lib/sql/record/stated.h", "lib/record/file/objects.h", "broker/stream/shard/due.h",
           "lib/usage/owner.h", "lib/usage/prices.h", "lib/record/file/text.h", "broker/stream/history/meter.h", "controller/state/db/usage.h",
-          "controller/active/consumers/kafka_groups.h", "controller/state/command/kafka_groups.h", "controller/state/db/kafka_groups.h",
+          "controller/state/command/kafka_groups.h", "controller/state/db/kafka_groups.h",
           "controller/state/db/indexes.h", "controller/state/db/mentions.h", "controller/state/db/definition_tags.h",
           "controller/state/db/owner.h", "controller/state/db/shares.h", "client/admin/create_tagged.h", "proto/route/search.h",
           "broker/stream/api/partition.h", "broker/stream/shard/ordinals.h",
@@ -230,6 +235,7 @@ GLOSSARY = {r"\bslave\b": "follower", r"\bmaster\b": "leader, or active controll
 BANNED_CALL = re.compile(rf"(?<![\w.>])({'|'.join(BANNED)})\(")
 COMMENT_OR_LITERAL = re.compile(r"""/\*.*?\*/|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'""", re.S)
 FUNCTION_HEAD = re.compile(r"^(?!static|typedef)\w[\w *]*[ *]([a-z]\w*)\(", re.M)
+FUNCTION_DEFINITION = re.compile(FUNCTION_HEAD.pattern + r"(?=[^;{]*\{)", re.M)
 WORDS = re.compile("|".join([r"\b(?:TODO|FIXME|XXX)\b", *GLOSSARY]), re.I)
 
 
@@ -256,9 +262,11 @@ def layer_findings(path: str, number: int, folder: str, name: str) -> InFile:
     same_part = part_of(home) in PARTS and part_of(folder) == part_of(home)
     if names_of(folder).isdisjoint(allowed) and not same_part:
         yield number, f"{home} may not depend on {folder}"
-    elif home.startswith("controller/active") and name == "engine.h":
+    elif home.startswith(ACTIVE) and name == "engine.h":
         yield number, "a duty gets what context.h has, and not the engine"
-    elif (folder not in OPEN and f"{folder}/{name}" not in PUBLIC and part_of(folder) not in ("apps/cli", "apps/console", "broker/kafka", "controller/active")
+    elif folder == ACTIVE == os.path.dirname(home):
+        return
+    elif (folder not in OPEN and f"{folder}/{name}" not in PUBLIC and part_of(folder) not in ("apps/cli", "apps/console", "broker/kafka")
           and name not in (folder.split("/")[-1] + ".h", "mutant.h")):
         yield number, f"{folder}/{name} is private to {folder}"
 
@@ -313,6 +321,42 @@ def circles(paths: list[str]) -> InTree:
         yield from visit(folder)
 
 
+def code_of(path: str) -> str:
+    """Without comments and literals, but with the same lines."""
+    with open(path, encoding="utf-8") as file:
+        return COMMENT_OR_LITERAL.sub(lambda found: "\n" * found[0].count("\n"), file.read())
+
+
+def subjects(paths: list[str]) -> InTree:
+    """What the includes do not show: a subject's function may be declared anywhere, and duty.h leads to the state of every duty."""
+    code = {path: code_of(path) for path in paths if path.startswith("controller/") and path.endswith((".c", ".h"))}
+    folders = [f"{ACTIVE}/{subject}" for subject in SUBJECTS]
+    homes: dict[str, str] = {}
+    public: set[str] = set()
+    for folder, subject in zip(folders, SUBJECTS, strict=True):
+        sources = [text for path, text in code.items() if os.path.dirname(path) == folder and path.endswith(".c")]
+        if len(sources) > SUBJECT_FILES_MAX:
+            yield folder, 1, f"{len(sources)} C files, at most {SUBJECT_FILES_MAX}: divide the subject"
+        text = "\n".join(sources)
+        duties = re.findall(r"^const struct duty (\w+)_duty\b", text, re.M)
+        names = {*FUNCTION_DEFINITION.findall(text), *(f"{duty}_duty" for duty in duties), *(f"DUTY_{duty.upper()}" for duty in duties)}
+        homes |= dict.fromkeys(names, folder)
+        public |= names.intersection(FUNCTION_HEAD.findall(code.get(f"{folder}/{subject}.h", "")))
+    for path, text in code.items():
+        here = os.path.dirname(path)
+        if here == ACTIVE and path.endswith(".c") and path != f"{ACTIVE}/duties.c":
+            yield path, 1, "a duty belongs in the folder of its subject"
+        use = re.compile(r"(?<![\w.])(?<!->)(?<!struct )\w+" if path.startswith(ACTIVE) else r"\w+(?=\()")
+        for number, line in enumerate(text.splitlines(), 1):
+            for name in sorted(homes.keys() & use.findall(line)):
+                if homes[name] == here:
+                    continue
+                if names_of(homes[name]).isdisjoint(allowed_of(here) or ()):
+                    yield path, number, f"{here} may not use {name} of {homes[name]}"
+                elif name not in public:
+                    yield path, number, f"{name} is private to {homes[name]}"
+
+
 def unknown_actions() -> InTree:
     """A statement about an action that no actions.def has is kept unread, and would deny nothing."""
     for path, actions in (("lib/aws/api.def", "broker/gateway/kinesis/actions.def"),
@@ -341,8 +385,7 @@ def uncalled_functions(paths: list[str]) -> InTree:
     tested: set[str] = set()
     pasted: set[tuple[str, str]] = set()  # what macros put before and after an argument
     for path in (path for path in paths if path.endswith((".c", ".h", ".def"))):
-        with open(path, encoding="utf-8") as file:
-            code = COMMENT_OR_LITERAL.sub(lambda found: "\n" * found[0].count("\n"), file.read())
+        code = code_of(path)
         words = set(re.findall(r"\w+", FUNCTION_HEAD.sub("", code)))
         used |= words
         pasted |= {pair for left, right in re.findall(r"\b(\w+)##(\w+)", code) for pair in ((left, ""), ("", right))}
@@ -425,6 +468,8 @@ def main() -> int:
         found += [(path, number, what) for number, what in findings(path, lines)]
         if path.endswith(".md") and path.startswith(WRAPPED):
             found += [(path, number, what) for number, what in long_lines(path, lines)]
+    if any(path.startswith("controller/") for path in paths):
+        found += subjects(sorted(glob.glob("controller/**/*.[ch]", recursive=True)))
     if not sys.argv[1:]:
         found += [*top_level(paths), *stale_entries(paths), *unknown_folders(paths), *circles(paths), *unknown_actions()]
         found += uncalled_functions(paths)

@@ -93,6 +93,13 @@ void duty_now(struct controller *c, enum duty_id id)
 
 /* ---- all of them ---- */
 
+#define TELL_ALL(member, ...)                 \
+    for (size_t i = 0; i < DUTY_COUNT; i++) { \
+        if (table[i]->member != NULL) {       \
+            table[i]->member(__VA_ARGS__);    \
+        }                                     \
+    }
+
 void duties_begin(struct controller *c)
 {
     CHECK(c->active && !c->duties->begun);
@@ -120,11 +127,7 @@ void duties_end(struct controller *c)
 
 void duties_applied(struct controller *c, const struct db_changes *changes)
 {
-    for (size_t i = 0; i < DUTY_COUNT; i++) {
-        if (table[i]->applied != NULL) {
-            table[i]->applied(c, changes);
-        }
-    }
+    TELL_ALL(applied, c, changes)
 }
 
 void duties_flush(struct controller *c)
@@ -134,4 +137,24 @@ void duties_flush(struct controller *c)
             table[i]->flush(c);
         }
     }
+}
+
+void duties_metrics(const struct controller *c, struct metrics *m)
+{
+    TELL_ALL(metrics, c, m)
+}
+
+void duties_shard_reported(struct controller *c, const struct db_shard *shard, uint64_t bytes)
+{
+    TELL_ALL(shard_reported, c, shard, bytes)
+}
+
+void duties_ledger_reported(struct controller *c, const Weir__QueueLoads__Ledger *report)
+{
+    TELL_ALL(ledger_reported, c, report)
+}
+
+void duties_resealed(struct controller *c)
+{
+    TELL_ALL(resealed, c)
 }

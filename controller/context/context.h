@@ -17,6 +17,7 @@
 
 struct duties;
 struct engine;
+struct flow_tracker;
 struct iam_decision;
 struct rights;
 struct rights_request;
@@ -64,9 +65,10 @@ struct controller {
         uint64_t activations;
     } counts;
 
-    struct engine *engine; /* this folder's: engine.h */
-    struct duties *duties; /* controller/active's */
-    struct node *node;     /* controller/rpc's */
+    struct engine *engine;      /* this folder's: engine.h */
+    struct duties *duties;      /* controller/active's */
+    struct flow_tracker *flows; /* controller/active/health's; flows.h */
+    struct node *node;          /* controller/rpc's */
 };
 
 /* Work for many brokers or clients pauses after this time, so that Raft and heartbeats go on. */

@@ -302,6 +302,12 @@ bool rights_see_application(struct controller *c, const struct session_call *cal
     return !arena.failed && access_shows_application(&caller, &application);
 }
 
+bool rights_see_group(struct controller *c, const struct session_call *call, const char *name)
+{
+    return rights_probe(c, call, ACCESS_kafka_DescribeGroup,
+                        (struct access_resource){.kind = ARN_GROUP, .name = name});
+}
+
 bool rights_see_team(struct controller *c, const struct session_call *call, const char *name)
 {
     char source[NET_SOURCE_BYTES];

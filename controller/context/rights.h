@@ -35,6 +35,8 @@ bool rights_probe(struct controller *c, const struct session_call *call, enum ac
                   struct access_resource resource);
 bool rights_see_application(struct controller *c, const struct session_call *call,
                             const char *name);
+/* One of Kafka's groups. */
+bool rights_see_group(struct controller *c, const struct session_call *call, const char *name);
 /* Whether the caller has a user certificate from before the upgrade to 2.0, whose name the cluster has
  * not stored yet. A renewal would have none of its permissions. */
 bool rights_lack_certificate_name(struct controller *c, const struct session_call *call);

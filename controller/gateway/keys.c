@@ -9,6 +9,7 @@
 #include "base/limits.h"
 #include "base/minmax.h"
 #include "base/trace.h"
+#include "controller/active/keys/keys.h"
 #include "controller/context/rights.h"
 #include "controller/gateway/keys.h"
 #include "controller/gateway/roles.h"

@@ -1,7 +1,6 @@
 /* What this folder needs of access keys. Private. */
 #pragma once
 
-#include "controller/active/active.h"
 #include "controller/context/calls.h"
 #include "lib/aws/sigv4.h"
 

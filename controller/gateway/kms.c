@@ -6,6 +6,8 @@
 
 #include "base/cleanup.h"
 #include "base/dev_cluster.h"
+#include "controller/active/keys/keys.h"
+#include "controller/active/rights/rights.h"
 #include "controller/gateway/key_pairs.h"
 #include "controller/gateway/requests.h"
 #include "controller/state/secret/secret.h"

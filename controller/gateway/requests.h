@@ -2,7 +2,6 @@
  * folder. */
 #pragma once
 
-#include "controller/active/active.h"
 #include "controller/context/calls.h"
 #include "lib/aws/protocol.h"
 #include "lib/aws/sigv4.h"

@@ -7,6 +7,7 @@
 
 #include "base/cleanup.h"
 #include "base/random.h"
+#include "controller/active/rights/rights.h"
 #include "controller/context/engine.h"
 #include "controller/context/rights.h"
 #include "controller/gateway/requests.h"

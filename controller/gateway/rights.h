@@ -1,7 +1,6 @@
 /* Operations of IAM on the rows of this cluster. Private to this folder. */
 #pragma once
 
-#include "controller/active/active.h"
 #include "controller/context/calls.h"
 #include "controller/gateway/iam/iam.h"
 

@@ -5,7 +5,6 @@
 #include <uv.h>
 
 #include "base/cleanup.h"
-#include "controller/active/active.h"
 #include "controller/context/calls.h"
 #include "controller/context/engine.h"
 #include "controller/state/secret/secret.h"

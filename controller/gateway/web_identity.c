@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
-#include "controller/active/rights/providers.h"
+#include "controller/active/rights/rights.h"
 #include "controller/context/rights.h"
 #include "controller/gateway/iam/iam.h"
 #include "controller/gateway/rights.h"

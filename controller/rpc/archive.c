@@ -4,6 +4,10 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "controller/active/archive/archive.h"
+#include "controller/active/keys/keys.h"
+#include "controller/active/queues/queues.h"
+#include "controller/active/site/site.h"
 #include "controller/rpc/internal.h"
 #include "lib/iam/rights/resource.h"
 

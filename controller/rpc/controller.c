@@ -7,7 +7,9 @@
 
 #include "base/check.h"
 #include "base/trace.h"
-#include "controller/active/cluster/stamps.h"
+#include "controller/active/active.h"
+#include "controller/active/cluster/cluster.h"
+#include "controller/active/upgrade/upgrade.h"
 #include "controller/context/rights.h"
 #include "controller/core/lease/lease.h"
 #include "controller/gateway/key_pairs.h"

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/cleanup.h"
+#include "controller/active/keys/keys.h"
 #include "controller/rpc/internal.h"
 #include "controller/state/keyring.h"
 #include "controller/state/secret/secret.h"

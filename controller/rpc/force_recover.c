@@ -1,5 +1,5 @@
 /* FORCE_RECOVER: whether an administrator may give up what a shard's other replicas have. */
-#include "controller/active/cluster/copies.h"
+#include "controller/active/cluster/cluster.h"
 #include "controller/rpc/internal.h"
 
 /* NULL: it may. */

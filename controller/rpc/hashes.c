@@ -11,7 +11,8 @@
 #include <uv.h>
 
 #include "base/trace.h"
-#include "controller/active/cluster/stamps.h"
+#include "controller/active/cluster/cluster.h"
+#include "controller/active/keys/keys.h"
 #include "controller/rpc/internal.h"
 #include "controller/state/db/indexes.h"
 #include "controller/state/db/kafka_groups.h"

@@ -1,7 +1,6 @@
 /* Private to controller/rpc: what a controller has beside what its parts share. */
 #pragma once
 
-#include "controller/active/active.h"
 #include "controller/context/calls.h"
 #include "controller/context/engine.h"
 #include "controller/rpc/agreement.h"

@@ -1,11 +1,10 @@
 /* KAFKA_GROUP_CONTROL. Reads wait until everything that was acknowledged before them is in the rows:
  * a deposed controller must not tell a partition's new owner an old offset. */
-#include "controller/active/consumers/kafka_groups.h"
-
 #include <stdlib.h>
 
 #include "base/cleanup.h"
 #include "base/text.h"
+#include "controller/active/consumers/consumers.h"
 #include "controller/context/rights.h"
 #include "controller/rpc/internal.h"
 #include "controller/state/db/kafka_groups.h"

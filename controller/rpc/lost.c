@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/array.h"
-#include "controller/active/cluster/copies.h"
+#include "controller/active/cluster/cluster.h"
 #include "controller/rpc/internal.h"
 
 enum { ALL_REACHED = 256 }; /* more do not fit into a beat */

@@ -9,6 +9,7 @@
 #include "base/formats.h"
 #include "base/tick.h"
 #include "base/trace.h"
+#include "controller/active/keys/keys.h"
 #include "controller/rpc/internal.h"
 
 enum {

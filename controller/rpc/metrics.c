@@ -2,8 +2,9 @@
 #include <stdio.h>
 
 #include "base/cleanup.h"
-#include "controller/active/cluster/stamps.h"
-#include "controller/active/consumers/kafka_groups.h"
+#include "controller/active/active.h"
+#include "controller/active/cluster/cluster.h"
+#include "controller/active/consumers/consumers.h"
 #include "controller/rpc/internal.h"
 #include "controller/state/db/kafka_groups.h"
 #include "controller/state/db/owner.h"
@@ -131,13 +132,7 @@ static void write_work(const struct controller *c, struct metrics *m)
                 (double)counts->lease_workers_gone);
     metrics_one(m, "weir_replicas_to_move", METRIC_GAUGE, "Replica moves waiting to start.",
                 c->active ? moves_missing(c) : 0);
-    balance_metrics(c, m);
-    sizes_metrics(c, m);
-    scaling_metrics(c, m);
-    teams_metrics(c, m);
-    archive_metrics(c, m);
-    standby_metrics(c, m);
-    flows_metrics(c, m);
+    duties_metrics(c, m);
 }
 
 /* Those of the whole cluster, whose end stops somebody. */

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/trace.h"
+#include "controller/active/cluster/cluster.h"
 #include "controller/rpc/internal.h"
 #include "controller/state/row.h"
 

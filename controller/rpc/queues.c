@@ -1,4 +1,5 @@
 /* QUEUE_CONTROL: changes become commands, the rest is read from the rows. */
+#include "controller/active/queues/queues.h"
 #include "base/cleanup.h"
 #include "controller/rpc/internal.h"
 #include "lib/iam/iam.h"

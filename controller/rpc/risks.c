@@ -2,8 +2,7 @@
 #include "base/array.h"
 #include "base/cleanup.h"
 #include "base/stream_name.h"
-#include "controller/active/cluster/copies.h"
-#include "controller/active/cluster/damage.h"
+#include "controller/active/cluster/cluster.h"
 #include "controller/context/rights.h"
 #include "controller/rpc/internal.h"
 

@@ -1,6 +1,6 @@
 /* SKIP_DAMAGE: which records of a shard an administrator may give up. */
 #include "base/stream_name.h"
-#include "controller/active/cluster/damage.h"
+#include "controller/active/cluster/cluster.h"
 #include "controller/rpc/internal.h"
 #include "proto/schema/risk.pb-c.h"
 #include "proto/schema/skipped.h"

@@ -6,6 +6,8 @@
 
 #include "base/array.h"
 #include "base/check.h"
+#include "controller/active/cluster/cluster.h"
+#include "controller/active/keys/keys.h"
 #include "controller/core/fitness.h"
 #include "controller/rpc/internal.h"
 #include "controller/rpc/lost.h"

@@ -1,6 +1,7 @@
 /* Adds many confirmed subscriptions by one command. The operator's weirctl has validated their
  * endpoints and policies, as a broker does for Subscribe. */
 #include "base/cleanup.h"
+#include "controller/active/queues/queues.h"
 #include "controller/rpc/topics.h"
 #include "proto/schema/in_arena.h"
 

@@ -6,6 +6,7 @@
 #include "base/hex.h"
 #include "base/random.h"
 #include "base/trace.h"
+#include "controller/active/keys/keys.h"
 #include "controller/rpc/topics.h"
 #include "proto/schema/fingerprint.h"
 

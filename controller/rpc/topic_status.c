@@ -1,6 +1,8 @@
 /* How far subscribers and the streams of topics are behind, by checkpoints and cursors. */
 #include "base/cleanup.h"
 #include "base/minmax.h"
+#include "controller/active/cluster/cluster.h"
+#include "controller/active/health/health.h"
 #include "controller/rpc/topics.h"
 #include "proto/schema/cursor_state.h"
 

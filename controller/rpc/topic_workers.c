@@ -3,7 +3,9 @@
 #include "base/crc32c.h"
 #include "base/minmax.h"
 #include "base/trace.h"
-#include "controller/active/cluster/sizes.h"
+#include "controller/active/cluster/cluster.h"
+#include "controller/active/keys/keys.h"
+#include "controller/active/queues/queues.h"
 #include "controller/rpc/topics.h"
 
 /* Never 0, which asks for a reset. */

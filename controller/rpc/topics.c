@@ -3,6 +3,8 @@
 
 #include "base/minmax.h"
 #include "base/url.h"
+#include "controller/active/keys/keys.h"
+#include "controller/active/queues/queues.h"
 #include "controller/context/rights.h"
 
 enum { LIST_ROWS = 100, POSITION_BYTES = 16 };

@@ -1,17 +1,19 @@
-/* What the archive's files in controller/active ask of each other, and what other duties ask of
- * them. Private to the folder. */
+/* The archive's workers and what they have stored (docs/internals/archive.md), and the escrow.
+ *
+ * Thread: the loop's. */
 #pragma once
 
 #include "base/arena.h"
-#include "base/gaps.h"
 #include "base/stream_name.h"
-#include "controller/active/duty.h"
+#include "controller/context/calls.h"
 #include "proto/schema/archive_rules.h"
-#include "proto/schema/balance.pb-c.h"
 
-enum { ARCHIVE_WORKER_BYTES = 257 }; /* of a name, with its zero */
+/* ---- archive.c ---- */
 
-/* ---- archive.c: what workers have reported ---- */
+/* The age of the oldest change that no state in the store has. *out_bytes: of the newest one. */
+uint64_t archive_state_lag_ms(const struct controller *c, uint64_t *out_bytes);
+
+enum { ARCHIVE_WORKER_BYTES = 257 /* of a name, with its zero */, ARCHIVE_WORKERS_MAX = 256 };
 
 struct archive_report {
     uint32_t stream;
@@ -52,12 +54,8 @@ static inline bool archive_worker_is_here(const struct controller *c,
 }
 /* Whether a worker is here whose last request to the store has not failed. */
 bool archive_has_working_worker(const struct controller *c);
-/* The newest cut that a worker has reported, in cluster time. 0: none, as without `covers_all`. */
-uint64_t archive_cut_ms(const struct controller *c);
 /* Of the newest state that a worker has reported. 0: none. */
 uint64_t archive_state_index(const struct controller *c);
-/* Why the last RESUME was rejected, or "". */
-const char *archive_restore_error(const struct controller *c);
 
 /* NULL: the cluster has no archive. */
 static inline Weir__ArchiveSettings *archive_settings(const struct controller *c)
@@ -84,45 +82,50 @@ static inline uint32_t archive_hours(const struct controller *c, const struct db
                               stream->retention_hours, now_ms);
 }
 
-/* ---- archive_safe.c ---- */
-
-/* The safe times that all workers together have reported. Times are cluster time. */
-struct archive_confirmed {
-    struct confirmed_stream *streams; /* by stream */
-    size_t count;
-    uint64_t place_hash;   /* of the line and the location of the store */
-    uint64_t void_ms;      /* safe times up to it no longer hold */
-    uint64_t round_ms;     /* the next ones need reports on later rows from all workers */
-    uint64_t workers_hash; /* of those that have been here since then */
-};
-struct archive_confirmed *archive_confirmed(const struct controller *c); /* archive.c owns it */
-
-/* After the settings or a definition have changed. */
-void archive_follow_place(const struct controller *c);
-/* After each call of a worker. */
-void archive_confirm(const struct controller *c, const Weir__ArchiveSync *in);
-/* All records from before are in the store. Adds the bytes that are in no piece to *out_pending. */
-uint64_t archive_safe_ms(const struct controller *c, const struct db_stream *stream,
-                         uint64_t *out_pending);
+/* Notes a worker's ARCHIVE_SYNC. False: it was refused, and the call is answered. */
+bool archive_sync_take(struct controller *c, struct session_call *call,
+                       const Weir__ArchiveSync *in);
 
 /* ---- archive_recovery.c ---- */
+
+/* Checks a RECOVER_SHARD or an UNDO, and changes nothing. Errors are those of the command. */
+NODISCARD enum status archive_recovery_check(struct controller *c, const Weir__ArchiveControl *in,
+                                             Weir__ArchiveRecovered *out, struct error *error);
+
+/* IN_USE: ADOPT could delete what another cluster or a newer state needs (A26). */
+NODISCARD enum status archive_adoption_check(const struct controller *c, bool accept_loss,
+                                             struct error *error);
+/* Whether the target can hold an archive. OK if there is no such target. */
+NODISCARD enum status archive_check_target(struct controller *c, const char *name,
+                                           const char *bucket, struct error *error);
 
 /* What all workers together have seen of other clusters. */
 struct archive_neighbors archive_neighbors(const struct controller *c);
 
-/* ---- archive_disks.c ---- */
+/* ---- archive_safe.c ---- */
 
-/* The shard's leader has reported the size of its log. */
-void archive_disks_report(struct controller *c, const struct db_shard *shard, uint64_t bytes);
-/* Until the first broker is full, without uploads; UINT64_MAX: not known. */
-uint64_t archive_disks_last_s(const struct controller *c, uint32_t *out_broker);
+/* All records from before are in the store. Adds the bytes that are in no piece to *out_pending. */
+uint64_t archive_safe_ms(const struct controller *c, const struct db_stream *stream,
+                         uint64_t *out_pending);
 
-/* ---- resumes.c ---- */
+/* ---- archive_sync.c ---- */
 
-/* Whether the shard is closed, and its log needs the SEAL again. */
-bool resumes_needs_seal(const struct controller *c, const struct db_shard *shard);
-/* Proposes the SEALs of such shards. */
-void resumes_sealed(struct controller *c, const Weir__ShardsSealed *in);
-/* seals.c: for a command that notes the seal. 0 unless a topic needs it, since version 7 lacks it. */
-uint64_t seal_ordinal_end(const struct controller *c, const struct db_shard *shard,
-                          const Weir__SealedShard *in);
+/* Whether the reply has to wait, because this controller has just become active. */
+bool archive_sync_is_early(const struct controller *c, const Weir__ArchiveSync *in);
+/* `claims` may be NULL. The reply is built in the arena, and is an error if that has failed. */
+void archive_sync_reply(struct controller *c, struct session_call *call,
+                        const Weir__ArchiveSync *in, Weir__ClaimsReply *claims,
+                        struct arena *arena);
+
+/* ---- archive_status.c ---- */
+
+/* Answers ARCHIVE_STATUS with what the caller may see. `add_site` fills in the fields about the site. */
+typedef void archive_status_part(struct controller *c, const struct session_call *call,
+                                 struct arena *arena, Weir__ArchiveStatus *out);
+void archive_status_reply(struct controller *c, struct session_call *call,
+                          archive_status_part *add_site);
+
+/* ---- escrow_feed.c ---- */
+
+/* In a round of health: brokers that cannot store the escrow, and streams that lack their archive. */
+void flows_sample_escrow(struct controller *c);

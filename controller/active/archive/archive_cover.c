@@ -1,6 +1,9 @@
 /* A50: streams that `archive set --all` could not take when it was set, or when they were created.
  * Nearly all of them were encrypted after that, and may have records in plaintext. */
 #include "controller/active/archive/archive.h"
+#include "controller/active/cluster/cluster.h"
+#include "controller/active/duty.h"
+#include "controller/active/keys/keys.h"
 #include "proto/schema/archive_rules.h"
 
 enum { COVER_EVERY_MS = 1000, COVER_STREAMS_MAX = 100 };

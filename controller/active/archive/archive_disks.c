@@ -5,7 +5,8 @@
 #include "base/cleanup.h"
 #include "base/idmap.h"
 #include "base/minmax.h"
-#include "controller/active/archive/archive.h"
+#include "controller/active/archive/internal.h"
+#include "controller/active/cluster/cluster.h"
 
 enum { WINDOW_MS = 10 * 60 * 1000, PRUNE_MS = 60 * 1000 };
 
@@ -47,7 +48,8 @@ static struct growth *growth_of(struct controller *c, uint64_t shard)
     return growth;
 }
 
-void archive_disks_report(struct controller *c, const struct db_shard *shard, uint64_t bytes)
+/* The shard's leader has reported the size of its log. */
+static void archive_disks_report(struct controller *c, const struct db_shard *shard, uint64_t bytes)
 {
     struct growth *growth =
         archive_settings(c) != NULL && is_archived(c, shard) ? growth_of(c, shard->id) : NULL;
@@ -154,4 +156,5 @@ const struct duty archive_disks_duty = {
     .release = clear,
     .tick = tick,
     .end = clear,
+    .shard_reported = archive_disks_report,
 };

@@ -7,12 +7,11 @@
 #include "base/cleanup.h"
 #include "base/minmax.h"
 #include "controller/active/archive/archive.h"
-#include "controller/active/cluster/copies.h"
-#include "controller/active/health/flows.h"
-#include "controller/active/site/site.h"
+#include "controller/active/cluster/cluster.h"
 #include "controller/core/lag/lag.h"
 #include "lib/archive/wire.h"
 #include "lib/delivery/spec/target.h"
+#include "proto/schema/site_rules.h"
 
 /* ---- the store ---- */
 
@@ -103,16 +102,6 @@ enum status archive_adoption_check(const struct controller *c, bool accept_loss,
                          "--accept-loss");
     }
     return STATUS_OK;
-}
-
-void archive_override_others(struct controller *c)
-{
-    const struct archive_neighbors seen = archive_neighbors(c);
-    Weir__CmdSite command = WEIR__CMD_SITE__INIT;
-    command.action = SITE_ACTION(OVERRIDE);
-    if (seen.line != 0 && !seen.is_old) {
-        site_propose(c, &command);
-    }
 }
 
 /* ---- shards and streams ---- */

@@ -10,7 +10,7 @@
 #include "base/hash.h"
 #include "base/idmap.h"
 #include "base/minmax.h"
-#include "controller/active/archive/archive.h"
+#include "controller/active/archive/internal.h"
 #include "lib/delivery/spec/target.h"
 #include "lib/flow/flow.h"
 

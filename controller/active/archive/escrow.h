@@ -33,11 +33,6 @@ void escrow_sign(const struct controller *c, Weir__EscrowPage *page, struct aren
 /* Whether it is signed with any of the cluster keys. */
 bool escrow_is_authentic(const struct controller *c, const Weir__EscrowPage *page);
 
-/* ---- escrow_feed.c ---- */
-
-/* While there are former cluster keys: every copy is written anew. */
-void escrow_feed_restart(struct controller *c);
-
 /* ---- escrow_return.c ---- */
 
 /* Replies to a poll while controller_awaits_escrow(). */

@@ -17,8 +17,11 @@
 #include "base/minmax.h"
 #include "base/random.h"
 #include "base/stream_name.h"
+#include "controller/active/archive/archive.h"
 #include "controller/active/archive/escrow.h"
-#include "controller/active/health/flows.h"
+#include "controller/active/keys/keys.h"
+#include "controller/active/queues/queues.h"
+#include "controller/context/flows.h"
 #include "controller/state/secret/secret.h"
 
 enum { POLL_MS = 10000, CACHE_MS = 30000, CHANGES_MAX = 100000 };
@@ -245,7 +248,8 @@ static void on_applied(struct controller *c, const struct db_changes *changes)
     }
 }
 
-void escrow_feed_restart(struct controller *c)
+/* While there are former cluster keys: every copy is written anew. */
+static void escrow_feed_restart(struct controller *c)
 {
     own(c)->id = 0;
     controller_wake(c);
@@ -269,22 +273,22 @@ static void note_failure(struct escrow_feed *feed, uint32_t broker, const char *
     }
 }
 
-void flows_sample_escrow(struct flows *all)
+void flows_sample_escrow(struct controller *c)
 {
-    const struct escrow_feed *feed = own(all->c);
+    const struct escrow_feed *feed = own(c);
     for (size_t i = 0; i < feed->failure_count; i++) {
         char name[NODE_NAME_BYTES];
         (void)snprintf(name, sizeof(name), "broker-%u", feed->failures[i].broker);
-        if (brokers_client(all->c, feed->failures[i].broker) != NULL) {
-            flows_add_failure(all, FLOW_ROLE_ESCROW, name, 0, feed->failures[i].why.text);
+        if (brokers_client(c, feed->failures[i].broker) != NULL) {
+            flows_add_failure(c, FLOW_ROLE_ESCROW, name, 0, feed->failures[i].why.text);
         }
     }
     size_t count = 0;
     const struct db_stream *const *streams =
-        watch_streams_in(all->c->watch, WATCH_LACKS_ARCHIVE, &count);
+        watch_streams_in(c->watch, WATCH_LACKS_ARCHIVE, &count);
     for (size_t i = 0; i < count; i++) {
         flows_add_failure(
-            all, FLOW_ROLE_RESTORE, streams[i]->name, 0,
+            c, FLOW_ROLE_RESTORE, streams[i]->name, 0,
             "the restored backup does not know its archive, so readers of old records wait");
     }
 }
@@ -520,4 +524,5 @@ const struct duty escrow_feed_duty = {
     .applied = on_applied,
     .flush = serve,
     .end = end,
+    .resealed = escrow_feed_restart,
 };

@@ -7,6 +7,7 @@
 #include "base/stream_name.h"
 #include "base/trace.h"
 #include "controller/active/archive/escrow.h"
+#include "controller/active/cluster/cluster.h"
 #include "proto/schema/in_arena.h"
 
 enum {

@@ -3,8 +3,10 @@
 #include <string.h>
 
 #include "base/random.h"
-#include "controller/active/site/standby.h"
+#include "controller/active/cluster/cluster.h"
+#include "controller/active/duty.h"
 #include "lib/identity/identity.h"
+#include "proto/schema/site_rules.h"
 
 enum {
     RECORD_EVERY_MS = 250,
@@ -24,6 +26,12 @@ static void propose(struct controller *c, uint64_t disk_ahead)
     origin.founding = random_u64() | 1;
     origin.disk_ahead = disk_ahead;
     command_of_ours(c, &COMMAND(ORIGIN, origin, &origin), 1);
+}
+
+bool standby_is_to_be_founded(const struct controller *c)
+{
+    return c->options.start != NULL && c->options.start->kind == START_KIND(FOLLOW) &&
+           watch_settings(c->watch)->origin == NULL;
 }
 
 static uint64_t tick(struct controller *c)

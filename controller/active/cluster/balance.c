@@ -11,6 +11,7 @@
 #include "base/shard_names.h"
 #include "base/trace.h"
 #include "controller/active/cluster/balancer.h"
+#include "controller/active/cluster/internal.h"
 #include "controller/core/moves/plan.h"
 #include "controller/state/row.h"
 
@@ -426,21 +427,7 @@ static void end(struct controller *c)
     balancer(c)->move_count = 0;
 }
 
-const struct duty balance_duty = {
-    .state_bytes = sizeof(struct balancer),
-    .make = make,
-    .release = release,
-    .begin = begin,
-    .tick = tick,
-    .end = end,
-};
-
-void balance_touched(struct controller *c, uint64_t shard)
-{
-    balance_moved(balancer(c)->core, controller_now(c), shard);
-}
-
-void balance_metrics(const struct controller *c, struct metrics *m)
+static void balance_metrics(const struct controller *c, struct metrics *m)
 {
     const struct balancer *b = balancer(c);
     bool known = c->active && b->broker_count > 0;
@@ -456,4 +443,19 @@ void balance_metrics(const struct controller *c, struct metrics *m)
     metrics_one(m, "weir_balance_replica_gap_ratio", METRIC_GAUGE,
                 "Largest difference in replica load between brokers, relative to the mean.",
                 known ? b->plan.replicas.percent / 100.0 : 0);
+}
+
+const struct duty balance_duty = {
+    .state_bytes = sizeof(struct balancer),
+    .make = make,
+    .release = release,
+    .begin = begin,
+    .tick = tick,
+    .end = end,
+    .metrics = balance_metrics,
+};
+
+void balance_touched(struct controller *c, uint64_t shard)
+{
+    balance_moved(balancer(c)->core, controller_now(c), shard);
 }

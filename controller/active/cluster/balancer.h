@@ -1,4 +1,4 @@
-/* Private to controller/active: what balance.c and balance_status.c share. */
+/* Private to this folder: what balance.c and balance_status.c share. */
 #pragma once
 
 #include "controller/active/duty.h"

@@ -5,9 +5,8 @@
 #include "base/minmax.h"
 #include "base/trace.h"
 #include "controller/active/cluster/admission.h"
+#include "controller/active/cluster/internal.h"
 #include "controller/active/cluster/stamps.h"
-#include "controller/active/duty.h"
-#include "controller/active/site/site.h"
 #include "controller/core/zone.h"
 
 enum {
@@ -30,6 +29,16 @@ static struct brokers *own(const struct controller *c)
 void brokers_spell_zone(struct controller *c, char *zone)
 {
     zone_names_spell(&own(c)->zones, zone);
+}
+
+bool brokers_are_here(const struct controller *c)
+{
+    LIST_FOR_EACH (node, &c->clients) {
+        if (CONTAINER_OF(node, struct client, node)->broker != 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* ---- registration ---- */
@@ -141,7 +150,7 @@ static void propose_registration(struct controller *c, struct session_call *call
     registration.disks = in->disks;
     registration.n_disks = in->n_disks;
     registration.kafka_listeners = in->kafka_listeners;
-    registration.is_first = archive_settings(c) != NULL && !site_has_brokers(c);
+    registration.is_first = watch_settings(c->watch)->archive != NULL && !brokers_are_here(c);
     if (!admission_rejects(c, call, in, &registration) &&
         !stamps_reject_displaced(c, call, in, &registration) &&
         !disks_reject(c, call, &registration) && !stamps_reject(c, call, in, &registration)) {

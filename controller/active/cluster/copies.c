@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/array.h"
-#include "controller/active/duty.h"
+#include "controller/active/cluster/internal.h"
 
 enum {
     EVERY_MS = 1000,

@@ -1,6 +1,5 @@
-#include "controller/active/cluster/damage.h"
-
 #include "base/minmax.h"
+#include "controller/active/cluster/cluster.h"
 #include "controller/active/cluster/copies.h"
 #include "proto/schema/skipped.h"
 

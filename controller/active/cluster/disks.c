@@ -7,7 +7,7 @@
 #include "base/array.h"
 #include "base/cleanup.h"
 #include "base/minmax.h"
-#include "controller/active/duty.h"
+#include "controller/active/cluster/internal.h"
 #include "controller/state/row.h"
 
 enum {

@@ -1,7 +1,7 @@
 /* Replicas of deleted shards: brokers are asked to drop theirs until they have confirmed it. */
 #include <string.h>
 
-#include "controller/active/duty.h"
+#include "controller/active/cluster/internal.h"
 
 enum { FRAME_SHARDS_MAX = 2000, RESEND_MS = 1000 };
 

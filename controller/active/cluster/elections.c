@@ -8,9 +8,8 @@
 #include "base/shard_names.h"
 #include "base/stream_name.h"
 #include "base/trace.h"
-#include "controller/active/archive/archive.h"
+#include "controller/active/cluster/internal.h"
 #include "controller/active/cluster/voters.h"
-#include "controller/active/duty.h"
 #include "controller/core/election/backlog.h"
 #include "controller/state/row.h"
 

@@ -8,7 +8,7 @@
 #include "base/minmax.h"
 #include "base/trace.h"
 #include "controller/active/cluster/copies.h"
-#include "controller/active/duty.h"
+#include "controller/active/cluster/internal.h"
 
 enum {
     CONTROLLER_GAP_MS = 5000, /* a shorter time is an ordinary election */

@@ -5,7 +5,7 @@
 
 #include "base/shard_names.h"
 #include "base/trace.h"
-#include "controller/active/duty.h"
+#include "controller/active/cluster/internal.h"
 
 enum { EVERY_MS = 20, ASK_MS = 300, AT_ONCE = 64, DEADLINE_MS = 20 * 1000 };
 

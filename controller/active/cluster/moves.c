@@ -10,7 +10,7 @@
 #include "base/minmax.h"
 #include "base/shard_names.h"
 #include "base/trace.h"
-#include "controller/active/health/flows.h"
+#include "controller/active/cluster/internal.h"
 #include "controller/core/lag/lag.h"
 #include "controller/core/moves/plan.h"
 #include "controller/state/row.h"

@@ -1,5 +1,5 @@
 /* What brokers are asked to do when replicas or leaderships move. */
-#include "controller/active/duty.h"
+#include "controller/active/cluster/internal.h"
 
 struct learn_message {
     Weir__Learn message;

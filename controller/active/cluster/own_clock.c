@@ -3,10 +3,12 @@
 #include <stdlib.h>
 
 #include "base/trace.h"
+#include "controller/active/cluster/cluster.h"
 #include "controller/active/duty.h"
 
 enum {
     EVERY_MS = 1000,
+    CLOCK_MS = 2000, /* how far the clocks of half of the brokers may be off */
     FAR_MS = 5 * 60 * 1000,
     AGAIN_MS = 10 * 60 * 1000, /* all controllers may be wrong, and one has to stay */
 };
@@ -15,6 +17,21 @@ enum {
 struct own_clock {
     uint64_t stays_until_ms;
 };
+
+bool expiry_clock_is_confirmed(const struct controller *c, uint64_t wall_ms)
+{
+    size_t here = 0, agree = 0;
+    LIST_FOR_EACH (node, &c->clients) {
+        const struct client *client = CONTAINER_OF(node, struct client, node);
+        if (client->broker != 0) {
+            uint64_t now = broker_wall_ms(client);
+            uint64_t off = now > wall_ms ? now - wall_ms : wall_ms - now;
+            here++;
+            agree += now != 0 && off <= CLOCK_MS;
+        }
+    }
+    return agree > 0 && 2 * agree >= here;
+}
 
 static uint64_t tick(struct controller *c)
 {

@@ -1,7 +1,7 @@
 /* After the restore of a backup: elections wait until every broker has told to where replicas have
  * moved since (docs/internals/moves.md). Whoever leads goes on meanwhile. */
 #include "base/trace.h"
-#include "controller/active/duty.h"
+#include "controller/active/cluster/internal.h"
 
 enum { RECALL_MS = 8000 /* brokers look at their disks every few seconds */ };
 

@@ -3,7 +3,7 @@
 #include "base/array.h"
 #include "base/cleanup.h"
 #include "base/trace.h"
-#include "controller/active/duty.h"
+#include "controller/active/cluster/internal.h"
 #include "controller/core/rejoin.h"
 
 enum { LOOK_MS = 1000 };

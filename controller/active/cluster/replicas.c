@@ -11,8 +11,8 @@
 #include <stdlib.h>
 
 #include "base/cleanup.h"
+#include "controller/active/cluster/internal.h"
 #include "controller/active/cluster/voters.h"
-#include "controller/active/duty.h"
 #include "controller/state/row.h"
 
 enum { LOOK_MS = 500 };

@@ -7,6 +7,7 @@
 #include "base/disk_set.h"
 #include "base/idmap.h"
 #include "base/minmax.h"
+#include "controller/active/cluster/cluster.h"
 #include "controller/active/cluster/stamps_file.h"
 #include "controller/active/duty.h"
 

@@ -8,7 +8,7 @@
 #include "base/text.h"
 #include "controller/active/consumers/kcl.h"
 #include "controller/active/consumers/leases.h"
-#include "controller/active/health/flows.h"
+#include "controller/context/flows.h"
 #include "controller/context/rights.h"
 #include "proto/net/net.h"
 

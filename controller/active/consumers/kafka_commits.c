@@ -7,6 +7,7 @@
 #include "base/idmap.h"
 #include "base/metrics.h"
 #include "base/minmax.h"
+#include "controller/active/consumers/consumers.h"
 #include "controller/active/consumers/kafka_groups.h"
 #include "controller/active/consumers/kafka_positions.h"
 #include "controller/active/consumers/kafka_unmoved.h"

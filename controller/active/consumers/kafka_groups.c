@@ -11,6 +11,8 @@
 #include "base/cleanup.h"
 #include "base/metrics.h"
 #include "base/minmax.h"
+#include "controller/active/cluster/cluster.h"
+#include "controller/active/consumers/consumers.h"
 #include "controller/active/duty.h"
 #include "controller/state/command/kafka_groups.h"
 #include "controller/state/db/shares.h"

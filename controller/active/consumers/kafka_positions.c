@@ -6,9 +6,10 @@
 #include "base/cleanup.h"
 #include "base/metrics.h"
 #include "base/minmax.h"
+#include "controller/active/cluster/cluster.h"
 #include "controller/active/consumers/kafka_groups.h"
 #include "controller/active/consumers/leases.h"
-#include "controller/active/health/flows.h"
+#include "controller/context/flows.h"
 #include "controller/context/rights.h"
 #include "controller/state/db/kafka_groups.h"
 #include "lib/kafka_topic/consumer.h"
@@ -375,12 +376,6 @@ void kafka_lags_write(const struct controller *c, struct metrics *m, bool in_sec
 
 /* ---- for tools ---- */
 
-bool kafka_group_is_visible(struct controller *c, const struct session_call *call, const char *name)
-{
-    return rights_probe(c, call, ACCESS_kafka_DescribeGroup,
-                        (struct access_resource){.kind = ARN_GROUP, .name = name});
-}
-
 struct positions_call {
     struct controller *c;
     struct session_call *call;
@@ -405,7 +400,7 @@ static void hide_topics(struct positions_call *r, Weir__KafkaPositions *position
 static bool list_positions(Weir__KafkaPositions *positions, void *context)
 {
     struct positions_call *r = context;
-    if (!kafka_group_is_visible(r->c, r->call, positions->group->name)) {
+    if (!rights_see_group(r->c, r->call, positions->group->name)) {
         return true;
     }
     hide_topics(r, positions);

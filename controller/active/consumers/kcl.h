@@ -7,11 +7,6 @@
 #include "lib/dynamodb/attribute.h"
 #include "proto/schema/lease.pb-c.h"
 
-/* All of them, each as kcl_describe() gives it. Everything lives in the arena; after its failure
- * there are none. */
-Weir__AppReply *kcl_describe_all(const struct controller *c, struct arena *arena,
-                                 size_t *out_count);
-
 /* As a sub-sequence number: all user records of an aggregate are done. */
 enum { KCL_WHOLE_RECORD = INT32_MAX };
 
@@ -27,23 +22,6 @@ struct kcl_lease {
 /* False: there is no such application. Leases are ascending by shard. */
 bool kcl_describe(const struct controller *c, const char *name, struct arena *arena,
                   Weir__AppReply *out);
-
-/* The table has no time for AT_TIMESTAMP, so that is as unknown a position as LATEST. */
-static inline struct db_position kcl_checkpoint(const Weir__LeaseInfo *lease)
-{
-    enum db_position_type type = (enum db_position_type)lease->checkpoint->type;
-    return (struct db_position){.type = type == DB_AT_TIMESTAMP ? DB_LATEST : type,
-                                .offset = lease->checkpoint->offset};
-}
-
-/* KCL leaves the name of a dead worker in its leases. */
-static inline bool kcl_is_unattended(const Weir__LeaseInfo *lease)
-{
-    return lease->confirmed && (lease->worker[0] == '\0' || lease->stuck[0] != '\0');
-}
-
-/* Whether the application has workers, but none in this stream. */
-bool kcl_has_abandoned(const Weir__AppReply *app, const char *stream);
 
 /* The actions that change such an application, and DESCRIBE_UNDO. */
 void kcl_control(struct controller *c, struct session_call *call, const Weir__AppControl *in);

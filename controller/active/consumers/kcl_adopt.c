@@ -2,7 +2,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "controller/active/active.h"
 #include "controller/active/consumers/kcl.h"
 
 struct adopting {

@@ -5,7 +5,6 @@
 #include "base/cleanup.h"
 #include "base/hash.h"
 #include "base/split.h"
-#include "controller/active/active.h"
 #include "controller/active/consumers/kcl.h"
 #include "controller/active/consumers/leases.h"
 #include "controller/context/rights.h"

@@ -296,6 +296,11 @@ static uint64_t tick(struct controller *c)
     return 0; /* leases_flush() has said when */
 }
 
+struct leases *leases_core(const struct controller *c)
+{
+    return lease_duty(c)->core;
+}
+
 void leases_flush(struct controller *c)
 {
     struct lease_effects *effects = &lease_duty(c)->effects;

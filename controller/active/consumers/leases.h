@@ -1,11 +1,12 @@
-/* Private to controller/active: consumer leases, shared by the files that serve them. */
+/* Private to this folder: consumer leases, shared by the files that serve them. */
 #pragma once
 
 #include "base/arena.h"
+#include "controller/active/consumers/consumers.h"
 #include "controller/active/duty.h"
 #include "controller/core/lease/lease.h"
 
-enum { LEASE_FAILURE_SLOTS = 256, LEASE_ERROR_BYTES = 160, LEASE_FAILURE_TEXT_BYTES = 272 };
+enum { LEASE_FAILURE_SLOTS = 256, LEASE_ERROR_BYTES = 160 };
 
 /* A LeaseFailure with what it points to. The slot is free while message.records is 0. */
 struct lease_failure {
@@ -37,16 +38,6 @@ void leases_flush(struct controller *c);
 void lease_command(struct controller *c, Weir__Command *command, uint32_t weight,
                    uint32_t *under_way);
 
-/* SQL workers up to 1.3 hold its leases only as locks, so it has no lag. */
-static inline bool application_is_of_sql(const char *name)
-{
-    return strcmp(name, "weir-sql") == 0;
-}
-
-/* Replaces LATEST by the present time, so that what arrives before a worker starts is not skipped.
- * NULL is fine. */
-void lease_position_pin(const struct controller *c, Weir__LeasePosition *position);
-
 Weir__LeasePosition lease_position_message(const struct db_position *position);
 /* How many. */
 size_t lease_parents(const struct controller *c, uint64_t id, uint64_t out[DB_PARENTS_MAX]);
@@ -55,10 +46,6 @@ size_t lease_parents(const struct controller *c, uint64_t id, uint64_t out[DB_PA
 
 void lease_failures_note(const struct controller *c, uint64_t application,
                          const Weir__LeaseSync *in);
-/* NULL: none is known that the checkpoint has not passed. Borrowed until the next LEASE_SYNC. */
-Weir__LeaseFailure *lease_failure_of(const struct controller *c, const struct db_lease *lease);
-/* The rest of a sentence, such as " at offset 7: no such customer". Empty for NULL. */
-void lease_failure_text(const Weir__LeaseFailure *failure, char out[LEASE_FAILURE_TEXT_BYTES]);
 
 /* ---- app_undo.c ---- */
 

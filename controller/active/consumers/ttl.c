@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/cleanup.h"
+#include "controller/active/cluster/cluster.h"
 #include "controller/active/duty.h"
 #include "lib/dynamodb/ttl.h"
 #include "lib/dynamodb/write.h"

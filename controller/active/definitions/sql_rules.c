@@ -4,12 +4,9 @@
 #include "base/formats.h"
 #include "base/json_reader.h"
 #include "base/json_tree.h"
-#include "controller/active/health/flows.h"
-#include "controller/active/upgrade/breaks.h"
+#include "controller/active/definitions/definitions.h"
 #include "lib/analytics/fence.h"
 #include "proto/schema/command_version.h"
-
-#define SQL_KIND "sql"
 
 /* NULL: it is no JSON. */
 static const struct node *sql_json(struct bytes text, struct arena *arena)
@@ -103,37 +100,24 @@ enum rules_verdict sql_rules_verdict(const struct controller *c, const Weir__Def
     return verdict <= VERDICT_HELD ? (enum rules_verdict)verdict : VERDICT_UNKNOWN;
 }
 
-static void add_sql_break(struct controller *c, const Weir__Definition *row, struct breaks *found)
+bool sql_rules_are_old(const struct controller *c, const char *name, struct arena *arena)
 {
-    AUTO(arena_release) struct arena arena = {0};
-    struct bytes why;
-    const enum rules_verdict verdict = sql_rules_verdict(c, row, &arena, &why);
-    if (verdict == VERDICT_HELD) {
-        breaks_add(
-            found, "SQL application", row->name,
-            "it will keep its old rules, and be a problem in health until you run weirctl sql upgrade or sql update, because %.*s",
-            (int)why.size, (const char *)why.data);
-    } else if (verdict == VERDICT_CHANGES) {
-        breaks_add(
-            found, "SQL application", row->name, "%s",
-            "it keeps its state, and its new rows may differ: see \"Corrections of SQL\" in the upgrade notes");
-    } else if (verdict == VERDICT_UNKNOWN &&
-               has_old_sql(sql_json(definition_body(c, SQL_KIND, row->name, &arena, NULL), &arena),
-                           &arena)) {
-        breaks_add(
-            found, "SQL application", row->name, "%s",
-            "no worker has checked yet whether its state carries over to the new rules: check again when every weir-analyst is upgraded and runs");
-    }
+    return has_old_sql(sql_json(definition_body(c, SQL_KIND, name, arena, NULL), arena), arena);
 }
 
-void sql_rules_breaks(struct controller *c, struct breaks *found)
+bool sql_count_tasks(const struct controller *c, uint64_t definition, uint64_t *out)
 {
-    Weir__Definition *row = db_definition_next(c->db, SQL_KIND, "");
-    while (row != NULL && strcmp(row->kind, SQL_KIND) == 0) {
-        Weir__Definition *next = db_definition_next(c->db, row->kind, row->name);
-        add_sql_break(c, row, found);
-        weir__definition__free_unpacked(row, NULL);
-        row = next;
+    AUTO(arena_release) struct arena arena = {0};
+    struct worker_report from, newest = {.age_ms = UINT64_MAX};
+    for (size_t at = 0; definitions_next_report(c, definition, &at, &from);) {
+        newest = from.age_ms < newest.age_ms ? from : newest;
     }
-    weir__definition__free_unpacked(row, NULL);
+    const struct node *report = newest.body.size == 0 ? NULL : sql_json(newest.body, &arena);
+    const struct node *tasks = node_get(report, "tasks");
+    *out = 0;
+    NODE_FOR_EACH(task, tasks)
+    {
+        *out += sql_member(task, "worker").size > 0;
+    }
+    return report != NULL;
 }

@@ -8,7 +8,3 @@
  * lack, and the upgrade is not finished. DENIED: a worker asks for more than newer rules for the same SQL. */
 NODISCARD enum status sql_rules_check(struct controller *c, enum rpc_role caller,
                                       const Weir__DefinitionControl *in, struct error *error);
-
-/* What a worker has reported of this version of the application. *out_obstacle lies in the arena. */
-enum rules_verdict sql_rules_verdict(const struct controller *c, const Weir__Definition *row,
-                                     struct arena *arena, struct bytes *out_obstacle);

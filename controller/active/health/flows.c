@@ -6,7 +6,12 @@
 #include "base/metrics.h"
 #include "base/minmax.h"
 #include "base/trace.h"
-#include "controller/active/consumers/kafka_positions.h"
+#include "controller/active/archive/archive.h"
+#include "controller/active/health/health.h"
+#include "controller/active/keys/keys.h"
+#include "controller/active/rights/rights.h"
+#include "controller/active/streams/streams.h"
+#include "controller/context/flows.h"
 #include "controller/context/rights.h"
 
 enum {
@@ -27,76 +32,6 @@ static struct flow *flow_of(struct idmap_node *node)
 }
 
 /* ---- who sees what ---- */
-
-static bool may(struct controller *c, const struct session_call *call, enum access_rule rule,
-                enum arn_kind kind, const char *name)
-{
-    AUTO(arena_release) struct arena arena = {.limit = ARENA_REQUEST_LIMIT};
-    const struct access_resource resource = rights_resource(c, kind, name, &arena);
-    return !arena.failed && rights_probe(c, call, rule, resource);
-}
-
-/* The cluster's own work may name a resource. */
-static bool sees_subject(struct controller *c, const struct session_call *call,
-                         const Weir__Flow *flow)
-{
-    const char *role = flow->detail;
-    if (strcmp(role, FLOW_ROLE_RESHARD) == 0 || strcmp(role, FLOW_ROLE_RESTORE) == 0 ||
-        strcmp(role, FLOW_ROLE_STREAM) == 0) {
-        return rights_see(c, call, flow->name, NULL);
-    }
-    if (strcmp(role, FLOW_ROLE_QUEUE) == 0) {
-        return may(c, call, ACCESS_sqs_GetQueueAttributes, ARN_QUEUE, flow->name);
-    }
-    if (strcmp(role, FLOW_ROLE_TOPIC) == 0) {
-        return may(c, call, ACCESS_sns_ListSubscriptionsByTopic, ARN_TOPIC, flow->name);
-    }
-    return strcmp(role, FLOWS_KEY_RING) != 0; /* it names any resource */
-}
-
-/* A user needs the permission that shows the same lag and errors elsewhere. */
-bool flows_is_visible(struct controller *c, const struct session_call *call, const Weir__Flow *flow)
-{
-    const char *name = flow->name;
-    if (call->caller.role != RPC_ROLE_USER) {
-        return true;
-    }
-    switch ((unsigned)flow->kind) {
-    case FLOW_KIND(APP):
-    case FLOW_KIND(KCL):
-    case FLOW_KIND(KAFKA):
-        return (flow->kind == FLOW_KIND(KAFKA) ? kafka_group_is_visible(c, call, name)
-                                               : rights_see_application(c, call, name)) &&
-               (flow->source[0] == '\0' || rights_see(c, call, flow->source, NULL)) &&
-               (flow->abandoned[0] == '\0' || rights_see(c, call, flow->abandoned, NULL));
-    case FLOW_KIND(DELIVERY):
-        return may(c, call, ACCESS_firehose_DescribeDeliveryStream, ARN_DELIVERY, name);
-    case FLOW_KIND(SQL):
-        return may(c, call, ACCESS_kinesisanalytics_DescribeApplication, ARN_SQL, name);
-    case FLOW_KIND(SUBSCRIPTION):
-    case FLOW_KIND(FIFO_TOPIC):
-        return may(c, call, ACCESS_sns_ListSubscriptionsByTopic, ARN_TOPIC, name);
-    case FLOW_KIND(QUEUE):
-    case FLOW_KIND(DEAD_LETTERS):
-    case FLOW_KIND(REDRIVE):
-        return may(c, call,
-                   strchr(name, '/') != NULL ? ACCESS_kinesis_DescribeQueue
-                                             : ACCESS_sqs_GetQueueAttributes,
-                   ARN_QUEUE, name);
-    case FLOW_KIND(ARCHIVE):
-        return rights_probe(c, call, ACCESS_weir_DescribeCluster, access_cluster) &&
-               (name[0] == '\0' || rights_see(c, call, name, NULL));
-    case FLOW_KIND(TOPICS):
-    case FLOW_KIND(LEDGER):
-    case FLOW_KIND(WORKER):
-        return rights_probe(c, call, ACCESS_weir_DescribeCluster, access_cluster) &&
-               (flow->kind != FLOW_KIND(WORKER) || sees_subject(c, call, flow)) &&
-               (flow->kind != FLOW_KIND(TOPICS) || flow->detail[0] == '\0' ||
-                may(c, call, ACCESS_sns_ListSubscriptionsByTopic, ARN_TOPIC, flow->detail));
-    default:
-        return false;
-    }
-}
 
 bool flows_show(struct controller *c, const struct session_call *call, const char *id)
 {
@@ -188,7 +123,7 @@ static void write_findings(const struct flow_tracker *tracker, struct metrics *m
     }
 }
 
-void flows_metrics(const struct controller *c, struct metrics *m)
+static void flows_metrics(const struct controller *c, struct metrics *m)
 {
     static const struct {
         const char *name, *help;
@@ -200,6 +135,7 @@ void flows_metrics(const struct controller *c, struct metrics *m)
         {"weir_flow_waiting_inexact", "1 if weir_flow_waiting is an upper bound or an estimate."},
     };
     const struct flow_tracker *tracker = &own(c)->tracker;
+    sizes_write_warnings(c, m);
     write_findings(tracker, m);
     flows_write_counts(own(c), m);
     for (size_t i = 0; i < sizeof(families) / sizeof(families[0]); i++) {
@@ -218,14 +154,6 @@ void flows_metrics(const struct controller *c, struct metrics *m)
 }
 
 /* ---- the duty ---- */
-
-void flows_add_failure(struct flows *all, const char *role, const char *name, uint64_t lane,
-                       const char *sentence)
-{
-    flow_track_lane(
-        &all->tracker, flow_track(&all->tracker, FLOW_KIND(WORKER), name, role),
-        &(struct flow_lane){.id = lane, .error = sentence, .is_failing = true, .is_lasting = true});
-}
 
 static void log_changes(const struct flow_tracker *tracker)
 {
@@ -261,10 +189,10 @@ void flows_run_round(struct flows *all)
     flows_sample_topics(all);
     flows_sample_queues(all);
     flows_sample_keys(all);
-    flows_sample_escrow(all);
-    flows_sample_seals(all);
-    flows_sample_providers(all);
-    flows_sample_reseal(all);
+    flows_sample_escrow(c);
+    flows_sample_seals(c);
+    flows_sample_providers(c);
+    flows_sample_reseal(c);
     flows_sample_kafka_groups(all);
     flows_sample_losses(all);
     db_reads_end(c->db);
@@ -299,6 +227,12 @@ static uint64_t tick(struct controller *c)
     return controller_now(c) + min_u64(max_u64(pause_ms, SAMPLE_MS), SAMPLE_MAX_MS);
 }
 
+static bool make(struct controller *c)
+{
+    c->flows = &own(c)->tracker;
+    return true;
+}
+
 static uint64_t begin(struct controller *c)
 {
     own(c)->c = c;
@@ -319,7 +253,9 @@ static void clear(struct controller *c)
 }
 
 const struct duty flows_duty = {.state_bytes = sizeof(struct flows),
+                                .make = make,
                                 .release = clear,
                                 .begin = begin,
                                 .tick = tick,
-                                .end = clear};
+                                .end = clear,
+                                .metrics = flows_metrics};

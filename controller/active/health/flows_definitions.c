@@ -6,7 +6,7 @@
 #include "base/json_tree.h"
 #include "base/minmax.h"
 #include "base/stream_name.h"
-#include "controller/active/definitions/sql_rules.h"
+#include "controller/active/definitions/definitions.h"
 #include "controller/active/health/flows.h"
 #include "controller/active/health/rejected.h"
 #include "controller/context/definitions.h"
@@ -217,23 +217,6 @@ static void add_tasks(struct flows *all, struct flow *flow, const struct node *r
         flow_track_lane(&all->tracker, flow, &lane);
         id++;
     }
-}
-
-bool flows_count_sql_tasks(const struct controller *c, uint64_t definition, uint64_t *out)
-{
-    AUTO(arena_release) struct arena arena = {0};
-    struct worker_report from, newest = {.age_ms = UINT64_MAX};
-    for (size_t at = 0; definitions_next_report(c, definition, &at, &from);) {
-        newest = from.age_ms < newest.age_ms ? from : newest;
-    }
-    const struct node *report = newest.body.size == 0 ? NULL : parse(newest.body, &arena);
-    const struct node *tasks = node_get(report, "tasks");
-    *out = 0;
-    NODE_FOR_EACH(task, tasks)
-    {
-        *out += text_of(task, "worker", &arena)[0] != '\0';
-    }
-    return report != NULL;
 }
 
 static void add_stopped_sql(struct flows *all, const char *name, const char *trouble)

@@ -9,6 +9,7 @@
 #include "base/results_stream.h"
 #include "base/stream_name.h"
 #include "controller/active/health/flows.h"
+#include "controller/context/flows.h"
 #include "controller/state/keyring.h"
 #include "lib/access/keys.h"
 
@@ -100,7 +101,7 @@ static bool add_if_unusable(struct flows *all, const struct key_user *user, cons
     struct error why;
     (void)error_set(&why, status, "%s %.80s cannot be written or read: its key %s is %s",
                     user->kind, user->name, id, key == NULL ? "destroyed" : ring_key_obstacle(key));
-    flows_add_failure(all, user->kind, user->name, 0, why.text);
+    flows_add_failure(all->c, user->kind, user->name, 0, why.text);
     return true;
 }
 

@@ -1,9 +1,10 @@
 /* Keeps the losses of all kinds of flows in the metadata, so that each stays a finding for a day
  * whatever restarts, or until FLOW_ACKNOWLEDGE. */
 #include "base/minmax.h"
-#include "controller/active/cluster/stamps.h"
+#include "controller/active/cluster/cluster.h"
 #include "controller/active/health/flows.h"
 #include "controller/active/site/site.h"
+#include "controller/context/flows.h"
 #include "controller/state/db/flows.h"
 #include "lib/flow/totals.h"
 

@@ -3,6 +3,7 @@
 
 #include "base/cleanup.h"
 #include "controller/active/health/flows.h"
+#include "controller/active/queues/queues.h"
 #include "proto/schema/queue_unread.h"
 
 enum {

@@ -6,10 +6,11 @@
 #include "base/minmax.h"
 #include "base/stream_name.h"
 #include "base/text.h"
-#include "controller/active/consumers/kafka_positions.h"
-#include "controller/active/consumers/kcl.h"
-#include "controller/active/consumers/leases.h"
+#include "controller/active/cluster/cluster.h"
+#include "controller/active/consumers/consumers.h"
 #include "controller/active/health/flows.h"
+#include "controller/active/health/health.h"
+#include "controller/context/flows.h"
 #include "lib/delivery/spec/spec.h"
 #include "lib/kafka_topic/consumer.h"
 
@@ -159,8 +160,8 @@ static bool add_lease(const struct db_lease *lease, void *context)
     lane.tenure = lease->counter;
     lane.is_unattended = lease->worker == 0;
     bool is_viewed = walk->has_workers && (lane.is_unattended || lane.has_own_pace) &&
-                     lease_view(lease_duty(c)->core, controller_now(c), lease->application,
-                                lease->shard, &view) == STATUS_OK;
+                     lease_view(leases_core(c), controller_now(c), lease->application, lease->shard,
+                                &view) == STATUS_OK;
     bool waits_for_parents = lane.is_unattended && view.waits_for_parents;
     /* The children of a closed shard wait until it is finished. */
     lane.has_work |=
@@ -372,18 +373,4 @@ void flows_sample_kafka_groups(struct flows *all)
     if (!kafka_positions_each(all->c, KAFKA_RECENT, add_kafka_group, all)) {
         all->tracker.is_incomplete = true;
     }
-}
-
-uint64_t flows_stalled_ms(const struct controller *c, Weir__Flow__Kind kind, const char *name,
-                          uint64_t lane)
-{
-    const struct flows *all = duty_state(c, DUTY_FLOWS);
-    char id[FLOW_ID_BYTES];
-    flow_id(kind, name, "", id);
-    const struct flow *flow = flow_tracker_find(&all->tracker, id);
-    if (flow == NULL && strncmp(name, SPEC_APPLICATION, strlen(SPEC_APPLICATION)) == 0) {
-        flow_id(FLOW_KIND(DELIVERY), name + strlen(SPEC_APPLICATION), "", id);
-        flow = flow_tracker_find(&all->tracker, id);
-    }
-    return flow == NULL ? 0 : flow_lane_stalled_ms(&all->tracker, flow, lane);
 }

@@ -8,6 +8,7 @@
 #include "base/minmax.h"
 #include "base/text.h"
 #include "controller/active/health/flows.h"
+#include "controller/active/health/health.h"
 #include "controller/state/db/flows.h"
 #include "lib/flow/totals.h"
 #include "proto/schema/cursor_state.h"

@@ -4,6 +4,9 @@
 
 #include "base/cleanup.h"
 #include "base/minmax.h"
+#include "controller/active/cluster/cluster.h"
+#include "controller/active/keys/keys.h"
+#include "controller/context/flows.h"
 #include "controller/context/rights.h"
 #include "controller/state/command/rejected.h"
 #include "controller/state/db/rejected.h"

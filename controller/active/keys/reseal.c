@@ -4,8 +4,9 @@
 
 #include "base/array.h"
 #include "base/check.h"
-#include "controller/active/archive/escrow.h"
-#include "controller/active/health/flows.h"
+#include "controller/active/duty.h"
+#include "controller/active/keys/keys.h"
+#include "controller/context/flows.h"
 #include "controller/state/secret/secret.h"
 
 enum {
@@ -96,19 +97,19 @@ static uint32_t awaited_controller(const struct controller *c)
 }
 
 /* A follower uses its key only after a failover, which is too late to learn that it is wrong. */
-static void sample_other_keys(struct flows *all)
+static void sample_other_keys(struct controller *c)
 {
-    const struct gate *members = controller_members(all->c);
+    const struct gate *members = controller_members(c);
     for (uint32_t i = 0; i < members->count; i++) {
         const struct gate_member *member = &members->member[i];
-        if (member->version != 0 && reseal_match_of(all->c, member->id) == RESEAL_OTHER_KEY) {
+        if (member->version != 0 && reseal_match_of(c, member->id) == RESEAL_OTHER_KEY) {
             char name[NODE_NAME_BYTES], text[ERROR_TEXT_BYTES];
             (void)snprintf(name, sizeof(name), "controller-%u", member->id);
             (void)snprintf(
                 text, sizeof(text),
                 "%s and the active controller-%u run with different cluster keys: access keys and encrypted streams may fail after a failover",
-                name, all->c->options.id);
-            flows_add_failure(all, FLOW_ROLE_RESEAL, name, 0, text);
+                name, c->options.id);
+            flows_add_failure(c, FLOW_ROLE_RESEAL, name, 0, text);
         }
     }
 }
@@ -185,12 +186,12 @@ static void search(struct controller *c, bool may_propose)
 
 /* ---- the duty ---- */
 
-void flows_sample_reseal(struct flows *all)
+void flows_sample_reseal(struct controller *c)
 {
-    const struct census *census = &own(all->c)->census;
+    const struct census *census = &own(c)->census;
     char text[ERROR_TEXT_BYTES] = "secrets need a former cluster key";
     if (census->count == 0) {
-        sample_other_keys(all);
+        sample_other_keys(c);
         return;
     }
     for (size_t i = 0; i < census->count; i++) {
@@ -198,13 +199,13 @@ void flows_sample_reseal(struct flows *all)
         (void)snprintf(text + used, sizeof(text) - used, "%s %u of %ss", i == 0 ? ":" : ",",
                        census->purpose[i].secrets, census->purpose[i].name);
     }
-    uint32_t awaited = awaited_controller(all->c);
+    uint32_t awaited = awaited_controller(c);
     if (awaited != 0) {
         size_t used = strlen(text);
         (void)snprintf(text + used, sizeof(text) - used,
                        "; controller-%u does not run with the same first key", awaited);
     }
-    flows_add_failure(all, FLOW_ROLE_RESEAL, "", 0, text);
+    flows_add_failure(c, FLOW_ROLE_RESEAL, "", 0, text);
 }
 
 static uint64_t tick(struct controller *c)
@@ -216,7 +217,7 @@ static uint64_t tick(struct controller *c)
     if (!is_ready || own(c)->census.count > 0 || db_error(c->db)->status != STATUS_OK) {
         return controller_now(c) + EVERY_MS;
     }
-    escrow_feed_restart(c);
+    duties_resealed(c);
     command_note(c, "no secret needs a former cluster key");
     return 0;
 }

@@ -13,6 +13,7 @@
 #include "base/random.h"
 #include "base/trace.h"
 #include "controller/active/duty.h"
+#include "controller/active/keys/keys.h"
 #include "controller/state/keyring.h"
 #include "controller/state/secret/secret.h"
 

@@ -2,6 +2,7 @@
  * others could never open. It lets another one be active, once, since brokers get no keys from it. */
 #include "base/trace.h"
 #include "controller/active/duty.h"
+#include "controller/active/keys/keys.h"
 #include "controller/state/keyring.h"
 #include "controller/state/secret/secret.h"
 

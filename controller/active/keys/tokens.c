@@ -2,6 +2,7 @@
 #include "base/random.h"
 #include "base/trace.h"
 #include "controller/active/duty.h"
+#include "controller/active/keys/keys.h"
 #include "controller/state/secret/secret.h"
 
 static void note_token_key(uint32_t id, struct bytes sealed, void *context)

@@ -4,8 +4,7 @@
 
 #include "base/array.h"
 #include "base/cleanup.h"
-#include "controller/active/duty.h"
-#include "controller/active/teams/usage.h"
+#include "controller/active/queues/internal.h"
 #include "controller/core/queue_layout.h"
 
 enum {
@@ -183,7 +182,7 @@ void handle_queue_loads(struct controller *c, struct session_call *call, Weir__Q
         if (shard != NULL && shard->leader.broker == call->caller.id &&
             db_ledger_get(c->db, (uint32_t)(shard->id >> 32), &ledger)) {
             review_report(c, &ledger, in->ledgers[i]);
-            usage_levels_note_ledger(c, in->ledgers[i]);
+            duties_ledger_reported(c, in->ledgers[i]);
             keep_report(c, &in->ledgers[i]);
         }
     }

@@ -5,6 +5,7 @@
 #include "base/cleanup.h"
 #include "base/minmax.h"
 #include "controller/active/duty.h"
+#include "controller/active/queues/queues.h"
 
 enum {
     PAGE_ROWS = 1000,

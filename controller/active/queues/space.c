@@ -5,8 +5,11 @@
 #include "base/cleanup.h"
 #include "base/minmax.h"
 #include "base/stream_name.h"
-#include "controller/active/health/flows.h"
+#include "controller/active/cluster/cluster.h"
+#include "controller/active/duty.h"
+#include "controller/active/queues/queues.h"
 #include "controller/context/rights.h"
+#include "lib/flow/tracker.h"
 
 enum { PAGE_TOPICS = 500, QUEUES_MAX = 10000, HOUR_MS = 3600 * 1000 };
 

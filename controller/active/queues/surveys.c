@@ -3,7 +3,8 @@
  * administrator repeats the call. */
 #include "base/array.h"
 #include "base/cleanup.h"
-#include "controller/active/duty.h"
+#include "controller/active/cluster/cluster.h"
+#include "controller/active/queues/internal.h"
 
 enum {
     SURVEYS_MAX = 16,

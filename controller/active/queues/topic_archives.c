@@ -1,7 +1,7 @@
 /* Follows the rows of topics, to know which streams hold an archive. A stream's own row does not say
  * so: an archive of one day can share the stream of topics that have none. */
 #include "base/cleanup.h"
-#include "controller/active/queues/topic_space.h"
+#include "controller/active/queues/queues.h"
 
 enum { ARCHIVES_ROWS_PER_LOOK = 2000 };
 

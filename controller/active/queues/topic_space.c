@@ -3,12 +3,13 @@
  * A pass over the topics that are deleted or have moved finds the streams that all their topics have
  * abandoned. Such a stream is trimmed to what is still owed. Once nothing is, the next pass has its
  * topics leave it, and it goes with the last. TOPIC_TRIM orders the same trim for any of them. */
-#include "controller/active/queues/topic_space.h"
 #include "base/array.h"
 #include "base/cleanup.h"
 #include "base/minmax.h"
 #include "base/stream_name.h"
-#include "controller/active/health/flows.h"
+#include "controller/active/cluster/cluster.h"
+#include "controller/active/duty.h"
+#include "controller/active/queues/queues.h"
 #include "controller/core/lag/lag.h"
 
 enum {

@@ -1,11 +1,11 @@
 /* The keys of OpenID Connect providers are fetched every minute, and when a token has an unknown one.
  * They are stored in the provider's row, so that the next active controller has them during an outage. */
-#include "controller/active/rights/providers.h"
-
 #include <stdlib.h>
 
-#include "controller/active/health/flows.h"
+#include "controller/active/duty.h"
+#include "controller/active/rights/rights.h"
 #include "controller/active/rights/user_info.h"
+#include "controller/context/flows.h"
 #include "lib/iam/rights/rights.h"
 #include "lib/oidc/fetch.h"
 
@@ -194,12 +194,12 @@ static uint64_t tick(struct controller *c)
     return now_ms + pause_ms;
 }
 
-void flows_sample_providers(struct flows *all)
+void flows_sample_providers(struct controller *c)
 {
-    LIST_FOR_EACH (node, &own(all->c)->known) {
+    LIST_FOR_EACH (node, &own(c)->known) {
         const struct known *known = CONTAINER_OF(node, struct known, node);
         if (known->error.status != STATUS_OK) {
-            flows_add_failure(all, FLOW_ROLE_PROVIDER, known->name, 0, known->error.text);
+            flows_add_failure(c, FLOW_ROLE_PROVIDER, known->name, 0, known->error.text);
         }
     }
 }

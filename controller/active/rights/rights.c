@@ -5,6 +5,7 @@
 
 #include "base/trace.h"
 #include "controller/active/duty.h"
+#include "controller/active/rights/rights.h"
 #include "controller/context/rights.h"
 #include "lib/iam/rights/doubt.h"
 #include "lib/iam/rights/rights.h"

@@ -1,8 +1,8 @@
-#include "controller/active/rights/store_credentials.h"
-
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "controller/active/rights/rights.h"
+#include "controller/context/definitions.h"
 #include "controller/state/secret/secret.h"
 #include "lib/delivery/spec/match.h"
 #include "lib/delivery/spec/sharing.h"

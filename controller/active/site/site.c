@@ -1,12 +1,13 @@
 /* Decides from the workers' looks at the store whether this cluster is replaced, makes its own claim after
  * an adoption, and raises and lifts the fence (docs/internals/archive.md, A40 to A43). */
-#include "controller/active/site/site.h"
-
 #include <stdio.h>
 
 #include "base/minmax.h"
 #include "base/random.h"
 #include "base/trace.h"
+#include "controller/active/archive/archive.h"
+#include "controller/active/cluster/cluster.h"
+#include "controller/active/site/internal.h"
 #include "lib/archive/wire.h"
 
 enum {
@@ -53,16 +54,6 @@ static void site_propose_action(struct controller *c, Weir__CmdSite__Action acti
     Weir__CmdSite command = WEIR__CMD_SITE__INIT;
     command.action = action;
     site_propose(c, &command);
-}
-
-bool site_has_brokers(const struct controller *c)
-{
-    LIST_FOR_EACH (node, &c->clients) {
-        if (CONTAINER_OF(node, struct client, node)->broker != 0) {
-            return true;
-        }
-    }
-    return false;
 }
 
 uint64_t site_fenced_ms(const struct controller *c)
@@ -133,7 +124,7 @@ static bool site_judge_look(struct controller *c, const Weir__ClaimsLook *look, 
 {
     const Weir__ClusterSettings *settings = watch_settings(c->watch);
     const struct site_watch *w = site_of(c);
-    bool is_starting = w->fence == SITE_FENCE(STARTING), has_brokers = site_has_brokers(c);
+    bool is_starting = w->fence == SITE_FENCE(STARTING), has_brokers = brokers_are_here(c);
     if (w->fence == SITE_FENCE(DRILL)) {
         return true; /* it acknowledges and deletes nothing anyway */
     }

@@ -4,7 +4,8 @@
 
 #include "base/minmax.h"
 #include "base/sha256.h"
-#include "controller/active/site/site.h"
+#include "controller/active/archive/archive.h"
+#include "controller/active/site/internal.h"
 #include "controller/state/secret/secret.h"
 #include "proto/schema/in_arena.h"
 

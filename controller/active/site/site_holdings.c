@@ -5,8 +5,9 @@
 #include "base/array.h"
 #include "base/cleanup.h"
 #include "base/stream_name.h"
-#include "controller/active/health/flows.h"
-#include "controller/active/site/site.h"
+#include "controller/active/archive/archive.h"
+#include "controller/active/site/internal.h"
+#include "controller/context/flows.h"
 #include "lib/delivery/spec/spec.h"
 #include "proto/wire/batch.h"
 

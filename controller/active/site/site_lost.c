@@ -3,8 +3,9 @@
 #include "base/array.h"
 #include "base/cleanup.h"
 #include "base/stream_name.h"
-#include "controller/active/health/flows.h"
-#include "controller/active/site/site.h"
+#include "controller/active/cluster/cluster.h"
+#include "controller/active/queues/queues.h"
+#include "controller/active/site/internal.h"
 #include "controller/core/lag/lag.h"
 #include "proto/schema/archive_rules.h"
 

@@ -1,8 +1,6 @@
 /* SITE_SYNC: gives one archivist the site's work in the store, and takes the steps of a start from what
  * that worker reports (docs/internals/archive.md, A70 to A75). Each step follows from the settings, so any
  * active controller and any archivist can take the next one. */
-#include "controller/active/site/standby.h"
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,6 +8,9 @@
 #include "base/cleanup.h"
 #include "base/minmax.h"
 #include "base/random.h"
+#include "controller/active/archive/archive.h"
+#include "controller/active/cluster/cluster.h"
+#include "controller/active/site/internal.h"
 #include "controller/core/site/site.h"
 #include "controller/state/secret/secret.h"
 #include "lib/archive/site_name.h"
@@ -46,12 +47,6 @@ const Weir__SiteSurvey *standby_survey(const struct controller *c, uint64_t *out
 void standby_forget(struct controller *c, const char *name)
 {
     (void)snprintf(standby_of(c)->forget, SITE_NAME_BYTES, "%s", name);
-}
-
-bool standby_is_to_be_founded(const struct controller *c)
-{
-    return c->options.start != NULL && c->options.start->kind == START_KIND(FOLLOW) &&
-           watch_settings(c->watch)->origin == NULL;
 }
 
 bool standby_awaits_brokers(const struct controller *c)
@@ -397,4 +392,5 @@ const struct duty standby_duty = {
     .tick = standby_tick,
     .applied = standby_applied,
     .end = standby_drop_survey,
+    .metrics = standby_metrics,
 };

@@ -3,7 +3,9 @@
 
 #include "base/random.h"
 #include "base/stream_name.h"
-#include "controller/active/site/standby.h"
+#include "controller/active/archive/archive.h"
+#include "controller/active/cluster/cluster.h"
+#include "controller/active/site/internal.h"
 #include "lib/archive/site_name.h"
 #include "lib/delivery/spec/target.h"
 

@@ -6,7 +6,7 @@
 #include "base/formats.h"
 #include "base/metrics.h"
 #include "base/minmax.h"
-#include "controller/active/site/standby.h"
+#include "controller/active/site/internal.h"
 #include "controller/core/site/site.h"
 
 enum { STANDBY_FIRST_LOOK_MS = 15000 };

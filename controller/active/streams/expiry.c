@@ -5,30 +5,15 @@
 #include "base/cleanup.h"
 #include "base/trace.h"
 #include "controller/active/archive/archive.h"
-#include "controller/active/health/flows.h"
+#include "controller/active/cluster/cluster.h"
+#include "controller/active/duty.h"
 #include "controller/core/lag/lag.h"
 #include "proto/schema/stream_expiry.h"
 
 enum {
     EVERY_MS = 60 * 1000,
-    CLOCK_MS = 2000, /* how far the clocks of half of the brokers may be off */
     AT_ONCE_MAX = 1000,
 };
-
-bool expiry_clock_is_confirmed(const struct controller *c, uint64_t wall_ms)
-{
-    size_t here = 0, agree = 0;
-    LIST_FOR_EACH (node, &c->clients) {
-        const struct client *client = CONTAINER_OF(node, struct client, node);
-        if (client->broker != 0) {
-            uint64_t now = broker_wall_ms(client);
-            uint64_t off = now > wall_ms ? now - wall_ms : wall_ms - now;
-            here++;
-            agree += now != 0 && off <= CLOCK_MS;
-        }
-    }
-    return agree > 0 && 2 * agree >= here;
-}
 
 static bool has_expired(const struct controller *c, const struct db_shard *shard, uint64_t wall_ms)
 {

@@ -3,7 +3,8 @@
 #include <stdlib.h>
 
 #include "base/cleanup.h"
-#include "controller/active/archive/archive.h"
+#include "controller/active/cluster/cluster.h"
+#include "controller/active/streams/internal.h"
 
 enum { EVERY_MS = 100, AT_ONCE_MAX = 1000 };
 

@@ -6,7 +6,9 @@
 #include "base/idmap.h"
 #include "base/minmax.h"
 #include "base/trace.h"
-#include "controller/active/duty.h"
+#include "controller/active/cluster/cluster.h"
+#include "controller/active/streams/internal.h"
+#include "controller/active/teams/teams.h"
 #include "controller/core/scaling/scaling.h"
 
 enum { LOADS_MAX = 4000 /* of one message */, LOOK_MS_MAX = 1000, WARM_UNIT_BYTES = 1024 * 1024 };
@@ -218,7 +220,7 @@ static bool is_any_too_wide(const struct controller *c, uint32_t stream, uint64_
     return false;
 }
 
-void scaling_metrics(const struct controller *c, struct metrics *m)
+static void scaling_metrics(const struct controller *c, struct metrics *m)
 {
     size_t count = 0;
     const struct db_stream *const *streams = watch_streams_in(c->watch, WATCH_ON_DEMAND, &count);
@@ -303,4 +305,5 @@ const struct duty scaling_duty = {
     .begin = tick,
     .tick = tick,
     .end = clear,
+    .metrics = scaling_metrics,
 };

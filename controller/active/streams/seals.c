@@ -4,9 +4,8 @@
 
 #include "base/array.h"
 #include "base/cleanup.h"
-#include "controller/active/archive/archive.h"
-#include "controller/active/duty.h"
-#include "controller/active/health/flows.h"
+#include "controller/active/streams/internal.h"
+#include "controller/context/flows.h"
 
 enum { RESEND_MS = 100, AT_ONCE_MAX = 4000 };
 
@@ -137,14 +136,14 @@ static void note_childless(struct seals *s, const struct db_shard *row)
     }
 }
 
-void flows_sample_seals(struct flows *all)
+void flows_sample_seals(struct controller *c)
 {
-    struct seals *s = own(all->c);
+    struct seals *s = own(c);
     size_t kept = 0;
     for (size_t i = 0; i < s->count; i++) {
         uint64_t id = s->childless[i].shard;
-        const struct db_shard *row = watch_shard(all->c->watch, id);
-        const struct db_stream *stream = watch_stream(all->c->watch, (uint32_t)(id >> 32));
+        const struct db_shard *row = watch_shard(c->watch, id);
+        const struct db_stream *stream = watch_stream(c->watch, (uint32_t)(id >> 32));
         if (row != NULL && stream != NULL && row->lineage.state == DB_SHARD_OPEN &&
             row->generation == s->childless[i].generation) {
             struct error why;
@@ -152,7 +151,7 @@ void flows_sample_seals(struct flows *all)
                 &why, STATUS_SEALED,
                 "shard %u of %s takes no records: it was split or merged after the restored backup",
                 (uint32_t)id, stream->name);
-            flows_add_failure(all, FLOW_ROLE_RESHARD, stream->name, id, why.text);
+            flows_add_failure(c, FLOW_ROLE_RESHARD, stream->name, id, why.text);
             s->childless[kept++] = s->childless[i];
         }
     }

@@ -324,4 +324,5 @@ const struct duty usage_duty = {.state_bytes = sizeof(struct usage_state),
                                 .begin = begin_usage,
                                 .tick = tick_usage,
                                 .applied = usage_levels_applied,
-                                .end = end_usage};
+                                .end = end_usage,
+                                .ledger_reported = usage_levels_note_ledger};

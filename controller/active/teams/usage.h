@@ -33,12 +33,6 @@ void usage_levels_note_ledger(struct controller *c, const Weir__QueueLoads__Ledg
 void usage_levels_charge(struct controller *c);
 void usage_levels_release(struct usage_levels *levels);
 
-/* ---- usage_flows.c: what workers have counted ---- */
-
-/* Moves the usage of deliveries and topics from `in` to `out`, in the arena. */
-void usage_of_increments(const struct controller *c, Weir__FlowCount *in, struct arena *arena,
-                         Weir__CmdFlows *out);
-
 /* ---- usage_report.c ---- */
 
 /* Answers USAGE from what is stored. */

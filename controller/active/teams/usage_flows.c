@@ -1,6 +1,7 @@
 /* The usage in workers' counts: the bytes of deliveries, and the fan-out of topics. */
 #include "base/cleanup.h"
-#include "controller/active/active.h"
+#include "controller/active/teams/quotas.h"
+#include "controller/active/teams/teams.h"
 #include "controller/active/teams/usage.h"
 #include "controller/state/db/owner.h"
 #include "controller/state/db/usage.h"

@@ -4,7 +4,8 @@
 #include "base/derived_stream.h"
 #include "base/minmax.h"
 #include "base/stream_name.h"
-#include "controller/active/health/flows.h"
+#include "controller/active/cluster/cluster.h"
+#include "controller/active/definitions/definitions.h"
 #include "controller/active/teams/owners.h"
 #include "controller/active/teams/usage.h"
 #include "controller/core/lag/lag.h"
@@ -405,7 +406,7 @@ static void sample_application(struct controller *c, struct level_group *group,
                         db_owner(c->db, watch_settings(c->watch), ARN_SQL, row->name, &arena).team);
     struct level_account *account = account_for(c, group, row->id, &owner, row->created_ms);
     uint64_t tasks = 0;
-    bool is_known = row->paused || flows_count_sql_tasks(c, row->id, &tasks) ||
+    bool is_known = row->paused || sql_count_tasks(c, row->id, &tasks) ||
                     controller_clock_ms(c) > usage_levels_of(c)->began_ms + LEVELS_REPORTS_MS;
     if (account != NULL && is_known) {
         set_level(c, account, LEVEL_TASKS, tasks);

@@ -2,6 +2,7 @@
 
 #include "base/cleanup.h"
 #include "base/stream_name.h"
+#include "controller/active/definitions/definitions.h"
 #include "lib/delivery/spec/spec.h"
 #include "lib/iam/github.h"
 #include "lib/iam/rights/rights.h"
@@ -109,4 +110,37 @@ void github_trust_breaks(struct controller *c, struct breaks *found)
                 "everybody on GitHub can assume it, so it will refuse GitHub's tokens; " IAM_GITHUB_ADVICE);
         }
     }
+}
+
+static void add_sql_break(struct controller *c, const Weir__Definition *row, struct breaks *found)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    struct bytes why;
+    const enum rules_verdict verdict = sql_rules_verdict(c, row, &arena, &why);
+    if (verdict == VERDICT_HELD) {
+        breaks_add(
+            found, "SQL application", row->name,
+            "it will keep its old rules, and be a problem in health until you run weirctl sql upgrade or sql update, because %.*s",
+            (int)why.size, (const char *)why.data);
+    } else if (verdict == VERDICT_CHANGES) {
+        breaks_add(
+            found, "SQL application", row->name, "%s",
+            "it keeps its state, and its new rows may differ: see \"Corrections of SQL\" in the upgrade notes");
+    } else if (verdict == VERDICT_UNKNOWN && sql_rules_are_old(c, row->name, &arena)) {
+        breaks_add(
+            found, "SQL application", row->name, "%s",
+            "no worker has checked yet whether its state carries over to the new rules: check again when every weir-analyst is upgraded and runs");
+    }
+}
+
+void sql_rules_breaks(struct controller *c, struct breaks *found)
+{
+    Weir__Definition *row = db_definition_next(c->db, SQL_KIND, "");
+    while (row != NULL && strcmp(row->kind, SQL_KIND) == 0) {
+        Weir__Definition *next = db_definition_next(c->db, row->kind, row->name);
+        add_sql_break(c, row, found);
+        weir__definition__free_unpacked(row, NULL);
+        row = next;
+    }
+    weir__definition__free_unpacked(row, NULL);
 }

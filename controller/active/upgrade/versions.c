@@ -10,9 +10,11 @@
 #include "base/formats.h"
 #include "base/minmax.h"
 #include "base/trace.h"
+#include "controller/active/cluster/cluster.h"
 #include "controller/active/duty.h"
-#include "controller/active/site/standby.h"
+#include "controller/active/site/site.h"
 #include "controller/active/upgrade/breaks.h"
+#include "controller/active/upgrade/upgrade.h"
 #include "controller/context/rights.h"
 #include "proto/schema/command_version.h"
 #include "proto/schema/upgrade.pb-c.h"
@@ -35,25 +37,6 @@ static uint32_t recorded_version(const struct controller *c)
     return watch_settings(c->watch)->command_version;
 }
 
-static void propose_version(struct controller *c, uint32_t version)
-{
-    Weir__CmdVersionReached reached = WEIR__CMD_VERSION_REACHED__INIT;
-    reached.version = version;
-    command_of_ours(c, &COMMAND(VERSION_REACHED, version_reached, &reached), 1);
-}
-
-void versions_begin_cluster(struct controller *c)
-{
-    const struct gate *gate = controller_members(c);
-    uint32_t version = FORMAT_COMMAND;
-    for (uint32_t i = 0; i < gate->count; i++) {
-        if (gate->member[i].version != 0 && gate->member[i].version < version) {
-            version = gate->member[i].version;
-        }
-    }
-    propose_version(c, version);
-}
-
 bool versions_reach_oldest(struct controller *c)
 {
     if (!db_meta(c->db)->has_cluster || recorded_version(c) >= OLDEST_PEER_COMMANDS) {
@@ -62,7 +45,7 @@ bool versions_reach_oldest(struct controller *c)
     if (!commands_are_under_way(c)) {
         trace(TRACE_INFO, "upgrade",
               "migrating the metadata: releases before 1.3 cannot use it afterwards");
-        propose_version(c, OLDEST_PEER_COMMANDS);
+        settings_propose_version(c, OLDEST_PEER_COMMANDS);
     }
     return false;
 }
@@ -217,7 +200,7 @@ static uint64_t tick(struct controller *c)
     if (survey.status.stage != STAGE(SETTLES) || controller_awaits_escrow(c)) {
         versions->hindered_ms = now;
     } else if (now >= versions->hindered_ms + SETTLE_MS) {
-        propose_version(c, FORMAT_COMMAND);
+        settings_propose_version(c, FORMAT_COMMAND);
     }
     return now + SURVEY_EVERY_MS;
 }

@@ -1,7 +1,7 @@
 /* A controller that has just become active, and brokers that have yet to register with it. */
 #include "tests/unit/controller/rpc/rig.h"
 
-#include "controller/active/cluster/copies.h"
+#include "controller/active/cluster/cluster.h"
 #include "controller/state/watch/watch.h"
 #include "tests/support/test.h"
 

@@ -6,9 +6,10 @@
 #include "base/metrics.h"
 #include "base/minmax.h"
 #include "base/stream_name.h"
-#include "controller/active/cluster/sizes.h"
-#include "controller/active/consumers/kafka_positions.h"
+#include "controller/active/cluster/cluster.h"
+#include "controller/active/consumers/consumers.h"
 #include "controller/active/health/flows.h"
+#include "controller/active/health/health.h"
 #include "lib/archive/row.h"
 
 /* ---- streams that grow without a bound ---- */
@@ -121,7 +122,7 @@ static void write_stream_lags(const struct controller *c, struct metrics *m)
     if (!c->active) {
         return;
     }
-    sizes_each_lag(c, stream_lags_add_application, &all);
+    lags_each(c, stream_lags_add_application, &all);
     (void)kafka_positions_each(c, KAFKA_WATCHED, stream_lags_add_group, &all);
     if (all.count > 0) {
         qsort(all.at, all.count, sizeof(*all.at), compare_stream_lags);
