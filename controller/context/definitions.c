@@ -23,6 +23,8 @@ static const struct definition_kind kinds[] = {
      ACCESS_kinesisanalytics_CreateApplication, ACCESS_kinesisanalytics_UpdateApplication,
      ACCESS_kinesisanalytics_DeleteApplication, ACCESS_kinesisanalytics_StopApplication,
      ACCESS_kinesisanalytics_StartApplication},
+    {"sql-schemas", "sql", ACCESS_kinesisanalytics_DescribeApplication, NONE, NONE, NONE, NONE,
+     NONE},
 };
 
 const struct definition_kind *definition_kind(const char *name)

@@ -1,12 +1,16 @@
-/* Avro's binary encoding as JSON. */
+/* Avro's binary encoding as values, and the JSON of its defaults. */
 #include <inttypes.h>
-#include <stdio.h>
 
+#include "base/minmax.h"
 #include "base/varint.h"
+#include "lib/record/scalar.h"
+#include "lib/record/scan.h"
 #include "lib/serde/output.h"
 
 /* Of nulls and empty records in all arrays of a record. Nothing else bounds their number. */
 enum { AVRO_EMPTY_ITEMS_MAX = 65536 };
+
+static const struct serde_type avro_key = {.kind = KIND_STRING};
 
 struct avro_decoder {
     struct serde_output *out;
@@ -55,87 +59,102 @@ static inline const struct serde_field *avro_take_choice(struct avro_decoder *d,
     return &type->fields[index];
 }
 
-static bool avro_write_bytes(struct serde_output *o, const struct serde_type *type,
-                             struct bytes value)
-{
-    char text[64];
-    if (type->meaning == MEANS_DECIMAL) {
-        return output_decimal(o, value, type->scale);
-    }
-    if (type->meaning == MEANS_BIG_DECIMAL) {
-        struct avro_decoder inner = {.out = o, .in = reader_of(value)};
-        int64_t scale = 0;
-        return avro_take_bytes(&inner, &value) && avro_take_long(&inner, &scale) &&
-               output_decimal(o, value, scale);
-    }
-    if (type->meaning == MEANS_UUID) {
-        uuid_write(value.data, text);
-    } else if (type->meaning == MEANS_PERIOD) {
-        uint32_t ms = get_u32(value.data + 8);
-        (void)snprintf(text, sizeof(text), "P%uM%uDT%u.%03uS", get_u32(value.data),
-                       get_u32(value.data + 4), ms / 1000, ms % 1000);
-    } else {
-        return output_hex(o, value);
-    }
-    return output_string(o, bytes_of_string(text));
-}
-
-static bool avro_read_real(struct avro_decoder *d, bool is_float)
-{
-    uint64_t bits = is_float ? reader_u32(&d->in) : reader_u64(&d->in);
-    return d->in.failed ? avro_is_cut_off(d) : output_real(d->out, bits, is_float);
-}
-
 /* NOLINTBEGIN(misc-no-recursion): at most SERDE_DEPTH_MAX deep */
 
-static bool avro_read_value(struct avro_decoder *d, const struct serde_type *type);
+static bool avro_read_nested(struct avro_decoder *d, const struct serde_type *type,
+                             struct serde_value *out);
 
-static bool avro_read_record(struct avro_decoder *d, const struct serde_type *type)
+/* *out is null before. */
+static inline bool avro_read_value(struct avro_decoder *d, const struct serde_type *type,
+                                   struct serde_value *out)
 {
-    if (type->meaning == MEANS_SCALED_DECIMAL) {
-        int64_t scale = 0;
-        struct bytes digits;
-        return avro_take_long(d, &scale) && avro_take_bytes(d, &digits) &&
-               output_decimal(d->out, digits, scale);
-    }
-    if (!output_descend(d->out) || !output_word(d->out, "{")) {
-        return false;
-    }
-    for (uint32_t i = 0; i < type->count; i++) {
-        const struct serde_field *field = &type->fields[i];
-        if (!output_key(d->out, field, i == 0) || !avro_read_value(d, field->type)) {
-            return output_fail_in(d->out, field);
-        }
-    }
-    d->out->depth--;
-    return output_word(d->out, "}");
-}
-
-static bool avro_read_union_value(struct avro_decoder *d, const struct serde_type *type)
-{
-    const struct serde_field *branch = avro_take_choice(d, type);
-    if (branch == NULL || type->kind == KIND_NULLABLE || branch->type->kind == KIND_NULL) {
-        return branch != NULL && avro_read_value(d, branch->type);
-    }
-    if (!output_descend(d->out) || !output_word(d->out, "{") || !output_key(d->out, branch, true) ||
-        !avro_read_value(d, branch->type)) {
-        return output_fail_in(d->out, branch);
-    }
-    d->out->depth--;
-    return output_word(d->out, "}");
-}
-
-/* Writes a comma behind each item. */
-static bool avro_read_block(struct avro_decoder *d, const struct serde_type *type, uint64_t count)
-{
-    for (; count > 0; count--) {
-        const size_t before = d->in.rest.size;
-        struct bytes key;
-        if (type->kind == KIND_MAP &&
-            !(avro_take_bytes(d, &key) && output_string(d->out, key) && output_word(d->out, ":"))) {
+    const struct serde_field *choice = NULL;
+    int64_t number = 0;
+    if (type->kind == KIND_NULLABLE) {
+        if ((choice = avro_take_choice(d, type)) == NULL) {
             return false;
         }
-        if (!avro_read_value(d, type->item) || !output_word(d->out, ",")) {
+        type = choice->type;
+    }
+    out->type = type;
+    switch ((unsigned)type->kind) {
+    case KIND_NULL:
+        return true;
+    case KIND_BOOLEAN:
+        out->kind = SERDE_BOOLEAN;
+        out->integer = reader_u8(&d->in);
+        return d->in.failed ? avro_is_cut_off(d)
+                            : out->integer <= 1 ||
+                                  output_fail(d->out, STATUS_INVALID, "is neither true nor false");
+    case KIND_INT32:
+    case KIND_INT64:
+        if (!avro_take_long(d, &number)) {
+            return false;
+        }
+        *out = value_of_integer(type, number);
+        return type->kind == KIND_INT64 || number == (int32_t)number ||
+               output_fail(d->out, STATUS_INVALID, "is too large for an int");
+    case KIND_FLOAT:
+    case KIND_DOUBLE:
+        *out =
+            value_of_real(type, type->kind == KIND_FLOAT ? reader_u32(&d->in) : reader_u64(&d->in));
+        return !d->in.failed || avro_is_cut_off(d);
+    case KIND_STRING:
+    case KIND_BYTES:
+        out->kind = SERDE_UNREAD;
+        return avro_take_bytes(d, &out->bytes);
+    case KIND_FIXED:
+        out->kind = SERDE_UNREAD;
+        return avro_take_fixed(d, type->size, &out->bytes);
+    case KIND_ENUM:
+        choice = avro_take_choice(d, type);
+        *out = value_of_integer(type, choice != NULL ? choice - type->fields : 0);
+        return choice != NULL;
+    default:
+        return avro_read_nested(d, type, out);
+    }
+}
+
+static bool avro_read_record(struct avro_decoder *d, const struct serde_type *type,
+                             struct serde_value *out)
+{
+    struct serde_value *items = output_values(d->out, type->count);
+    out->items = items;
+    out->count = type->count;
+    for (uint32_t i = 0; items != NULL && i < type->count; i++) {
+        if (!avro_read_value(d, type->fields[i].type, &items[i])) {
+            return output_fail_in(d->out, &type->fields[i]);
+        }
+    }
+    return items != NULL;
+}
+
+static bool avro_read_branch(struct avro_decoder *d, const struct serde_type *type,
+                             struct serde_value *out)
+{
+    const struct serde_field *branch = avro_take_choice(d, type);
+    if (branch == NULL || branch->type->kind == KIND_NULL) {
+        out->kind = SERDE_NULL;
+        return branch != NULL;
+    }
+    struct serde_value *item = output_next_item(d->out, out, 1);
+    out->scale = (int32_t)(branch - type->fields);
+    return (item != NULL && avro_read_value(d, branch->type, item)) ||
+           output_fail_in(d->out, branch);
+}
+
+static bool avro_read_block(struct avro_decoder *d, uint64_t count, struct serde_value *list)
+{
+    const struct serde_type *type = list->type;
+    for (; count > 0; count--) {
+        const size_t before = d->in.rest.size, more = min_u64(count, before + 1);
+        struct serde_value *item = NULL;
+        if (type->kind == KIND_MAP && ((item = output_next_item(d->out, list, 2 * more)) == NULL ||
+                                       !avro_read_value(d, &avro_key, item))) {
+            return false;
+        }
+        if ((item = output_next_item(d->out, list, more)) == NULL ||
+            !avro_read_value(d, type->item, item)) {
             return false;
         }
         if (d->in.rest.size < before && count - 1 > d->in.rest.size) {
@@ -150,83 +169,134 @@ static bool avro_read_block(struct avro_decoder *d, const struct serde_type *typ
 }
 
 /* An array or a map. A block with a negative count also has its size. */
-static bool avro_read_blocks(struct avro_decoder *d, const struct serde_type *type)
+static bool avro_read_blocks(struct avro_decoder *d, struct serde_value *list)
 {
-    bool is_map = type->kind == KIND_MAP, has_items = false;
     int64_t count = 0, size = 0;
-    if (!output_descend(d->out) || !output_word(d->out, is_map ? "{" : "[")) {
-        return false;
-    }
     do {
         if (!avro_take_long(d, &count) || (count < 0 && !avro_take_long(d, &size)) ||
-            !avro_read_block(d, type, count < 0 ? 0 - (uint64_t)count : (uint64_t)count)) {
+            !avro_read_block(d, count < 0 ? 0 - (uint64_t)count : (uint64_t)count, list)) {
             return false;
         }
-        has_items |= count != 0;
     } while (count != 0);
-    d->out->buf->size -= has_items;
-    d->out->depth--;
-    return output_word(d->out, is_map ? "}" : "]");
+    return true;
 }
 
-static bool avro_read_value(struct avro_decoder *d, const struct serde_type *type)
+static bool avro_read_nested(struct avro_decoder *d, const struct serde_type *type,
+                             struct serde_value *out)
 {
-    struct serde_output *o = d->out;
-    const struct serde_field *symbol = NULL;
-    struct bytes bytes;
-    int64_t number = 0;
-    switch (type->kind) {
-    case KIND_BOOLEAN:
-        return avro_take_fixed(d, 1, &bytes) &&
-               (bytes.data[0] > 1    ? output_fail(o, STATUS_INVALID, "is neither true nor false")
-                : bytes.data[0] == 1 ? output_word(o, "true")
-                                     : output_word(o, "false"));
-    case KIND_INT32:
-    case KIND_INT64:
-        return avro_take_long(d, &number) &&
-               (type->kind == KIND_INT64 || number == (int32_t)number
-                    ? output_integer(o, type, number)
-                    : output_fail(o, STATUS_INVALID, "is too large for an int"));
-    case KIND_FLOAT:
-    case KIND_DOUBLE:
-        return avro_read_real(d, type->kind == KIND_FLOAT);
-    case KIND_STRING:
-        return avro_take_bytes(d, &bytes) && output_string(o, bytes);
-    case KIND_BYTES:
-        return avro_take_bytes(d, &bytes) && avro_write_bytes(o, type, bytes);
-    case KIND_FIXED:
-        return avro_take_fixed(d, type->size, &bytes) && avro_write_bytes(o, type, bytes);
-    case KIND_ENUM:
-        symbol = avro_take_choice(d, type);
-        return symbol != NULL && output_symbol(o, symbol);
-    case KIND_ARRAY:
-    case KIND_MAP:
-        return avro_read_blocks(d, type);
-    case KIND_RECORD:
-        return avro_read_record(d, type);
-    case KIND_UNION:
-    case KIND_NULLABLE:
-        return avro_read_union_value(d, type);
-    case KIND_NULL:
-    case KIND_UNDEFINED: /* no Avro schema has these three */
-    case KIND_UINT32:
-    case KIND_UINT64:
-    default:
-        return output_word(o, "null");
+    out->kind = SERDE_UNREAD;
+    bool is_good =
+        output_descend(d->out) && (type->kind == KIND_RECORD  ? avro_read_record(d, type, out)
+                                   : type->kind == KIND_UNION ? avro_read_branch(d, type, out)
+                                                              : avro_read_blocks(d, out));
+    d->out->depth--;
+    return is_good;
+}
+
+/* ---- defaults; they fail without a cause ---- */
+
+static bool default_read(struct serde_output *o, const struct serde_type *type,
+                         const struct node *json, struct serde_value *out);
+
+/* Each character stands for the byte with its number. */
+static bool default_read_bytes(struct serde_output *o, struct bytes text, struct serde_value *out)
+{
+    uint8_t *to = arena_take_bytes(o->arena, text.size + 1);
+    size_t size = 0;
+    for (size_t i = 0; to != NULL && i < text.size; i++) {
+        bool is_pair = text.data[i] >= 0x80 && i + 1 < text.size;
+        to[size++] =
+            is_pair ? (uint8_t)(text.data[i] << 6 | (text.data[i + 1] & 0x3f)) : text.data[i];
+        i += is_pair;
     }
+    out->bytes = bytes_of(to, size);
+    return to != NULL && (out->type->kind != KIND_FIXED || size == out->type->size);
+}
+
+static bool default_read_items(struct serde_output *o, const struct node *json,
+                               struct serde_value *out)
+{
+    const struct serde_type *type = out->type;
+    struct serde_value *item = NULL;
+    for (uint32_t i = 0; i < type->count; i++) {
+        const struct node *member = node_get(json, (const char *)type->fields[i].name.data);
+        if ((item = output_next_item(o, out, type->count)) == NULL ||
+            !(member != NULL ? default_read(o, type->fields[i].type, member, item)
+                             : avro_decode_default(o, &type->fields[i], item))) {
+            return false;
+        }
+    }
+    NODE_FOR_EACH(one, type->kind != KIND_RECORD ? json : NULL)
+    {
+        if (type->kind == KIND_MAP && (item = output_next_item(o, out, 2)) != NULL) {
+            *item =
+                (struct serde_value){.kind = SERDE_STRING, .type = &avro_key, .bytes = one->name};
+        }
+        if ((item = output_next_item(o, out, 1)) == NULL ||
+            !default_read(o, type->item, one, item)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* A union's default belongs to the first branch that it fits. */
+static bool default_read(struct serde_output *o, const struct serde_type *type,
+                         const struct node *json, struct serde_value *out)
+{
+    const enum serde_kind kind = type->kind;
+    const unsigned depth = o->depth;
+    bool is_good = false;
+    *out = (struct serde_value){.kind = SERDE_UNREAD, .type = type};
+    if (kind == KIND_UNION || kind == KIND_NULLABLE) {
+        for (uint32_t i = 0; !is_good && i < type->count; i++) {
+            is_good = default_read(o, type->fields[i].type, json, out);
+        }
+    } else if (kind >= KIND_ARRAY) {
+        is_good = json->kind == (kind == KIND_ARRAY ? NODE_LIST : NODE_OBJECT) &&
+                  output_descend(o) && default_read_items(o, json, out);
+    } else if (json->kind == NODE_STRING && kind >= KIND_STRING) {
+        out->bytes = json->text;
+        out->kind = kind == KIND_STRING || kind == KIND_ENUM ? SERDE_STRING : SERDE_UNREAD;
+        is_good = out->kind == SERDE_STRING || default_read_bytes(o, json->text, out);
+    } else if (json->kind == NODE_OTHER && kind <= KIND_BOOLEAN) {
+        out->kind = kind == KIND_NULL ? SERDE_NULL : SERDE_BOOLEAN;
+        out->integer = serde_is(json->text, "true");
+        is_good = out->integer || serde_is(json->text, kind == KIND_NULL ? "null" : "false");
+    } else if (json->kind == NODE_OTHER && kind <= KIND_INT64) {
+        is_good = scalar_read_integer(json->text, INT64_MAX, &out->integer) == NULL;
+        *out = value_of_integer(type, out->integer);
+    } else if (json->kind == NODE_OTHER && kind <= KIND_DOUBLE) {
+        out->kind = kind == KIND_FLOAT ? SERDE_FLOAT : SERDE_DOUBLE;
+        is_good = scalar_read_real(json->text, kind == KIND_FLOAT, &out->real) == NULL;
+    }
+    o->depth = depth;
+    return is_good;
+}
+
+bool avro_decode_default(struct serde_output *o, const struct serde_field *field,
+                         struct serde_value *out)
+{
+    struct json_reader json = scan_of(field->fallback, o->arena);
+    struct node tree;
+    json.depth_max = JSON_DEPTH_MAX;
+    return field->fallback.size > 0 && node_read(&json, o->arena, &tree) == STATUS_OK &&
+           default_read(o, field->type, &tree, out);
 }
 
 /* NOLINTEND(misc-no-recursion) */
 
 bool avro_decode(struct serde_output *o, const struct serde_type *type, enum framing_kind framing,
-                 struct bytes payload)
+                 struct bytes payload, struct serde_value *out)
 {
     struct avro_decoder d = {.out = o, .in = reader_of(payload)};
+    *out = (struct serde_value){0};
     /* Confluent's serializers leave out the length if the whole schema is "bytes". */
     if (framing == FRAMING_CONFLUENT && type->kind == KIND_BYTES && type->meaning == MEANS_ITSELF) {
-        return output_hex(o, payload);
+        *out = (struct serde_value){.kind = SERDE_BYTES, .type = type, .bytes = payload};
+        return true;
     }
-    return avro_read_value(&d, type) &&
+    return avro_read_value(&d, type, out) &&
            (d.in.rest.size == 0 ||
             output_fail(o, STATUS_INVALID,
                         "has %zu bytes behind its end, so it was written with another schema",

@@ -79,6 +79,12 @@ static bool avro_read_symbols(struct serde_compiler *c, struct serde_type *type,
     return true;
 }
 
+struct bytes avro_branch_name(const struct serde_type *type)
+{
+    const char *kind = type->kind <= KIND_RECORD ? avro_kinds[type->kind] : NULL;
+    return type->name.size > 0 ? serde_last_name(type->name) : bytes_of_string(kind ? kind : "");
+}
+
 /* As in Kafka Connect, a branch is named by its type, without the namespace unless it needs that. */
 static bool avro_name_branches(struct serde_compiler *c, struct serde_type *parent)
 {
@@ -117,6 +123,21 @@ static bool avro_name_branches(struct serde_compiler *c, struct serde_type *pare
     return true;
 }
 
+/* A failure shows at the arena. */
+static void avro_read_aliases(struct serde_compiler *c, struct serde_field *field,
+                              const struct node *list)
+{
+    struct bytes *aliases =
+        list != NULL ? arena_take(c->arena, (list->count + 1) * sizeof(*aliases)) : NULL;
+    NODE_FOR_EACH(alias, aliases != NULL ? list : NULL)
+    {
+        if (alias->kind == NODE_STRING && alias->text.size > 0) {
+            aliases[field->alias_count++] = arena_copy(c->arena, alias->text);
+        }
+    }
+    field->aliases = aliases;
+}
+
 /* NOLINTBEGIN(misc-no-recursion): at most SERDE_TEXT_DEPTH_MAX deep */
 
 static struct serde_type *avro_read_type(struct serde_compiler *c, const struct node *schema,
@@ -144,6 +165,7 @@ static bool avro_read_fields(struct serde_compiler *c, struct serde_type *record
         for (uint32_t i = 0; type->kind == NODE_LIST && i < field->type->count; i++) {
             field->is_optional |= field->type->fields[i].type->kind == KIND_NULL;
         }
+        avro_read_aliases(c, field, node_get(node, "aliases"));
         field->fallback =
             fallback != NULL ? arena_copy(c->arena, fallback->source) : field->fallback;
     }

@@ -97,7 +97,7 @@ static bool convert_json_value(struct serde_output *o, const struct serde_type *
     bool is_time =
         (type->kind == KIND_INT32 || type->kind == KIND_INT64) && type->meaning != MEANS_ITSELF;
     return is_time && scalar_read_integer(value, INT64_MAX, &number) == NULL
-               ? output_integer(o, type, number)
+               ? output_value(o, value_of_integer(type, number))
                : output_raw(o, value);
 }
 

@@ -12,7 +12,7 @@
 #include "lib/record/numeral.h"
 #include "lib/record/times.h"
 
-enum { SCALAR_ROOM = 64, SECOND_NANOS = 1000000000 };
+enum { SCALAR_ROOM = OUTPUT_SCALAR_BYTES, SECOND_NANOS = 1000000000 };
 
 bool output_fail(struct serde_output *o, enum status status, const char *format, ...)
 {
@@ -33,6 +33,59 @@ bool output_fail_in(struct serde_output *o, const struct serde_field *field)
     return false;
 }
 
+bool output_lacks_memory(struct serde_output *o)
+{
+    return output_fail(o, STATUS_NO_MEMORY, "needs more memory than there is");
+}
+
+enum status output_report(const struct serde_output *o, const char *language, struct error *error)
+{
+    enum { NAME_SHOWN = 40, PATH_SHOWN = 100 };
+    char path[OUTPUT_PATH_NAMES * (NAME_SHOWN + 1) + sizeof("...")] = "";
+    char *at = stpcpy(path, o->path_count > OUTPUT_PATH_NAMES ? "..." : "");
+    for (size_t i = min_u64(o->path_count, OUTPUT_PATH_NAMES); i-- > 0;) {
+        struct bytes name = utf8_cut(o->path[i], NAME_SHOWN);
+        at += snprintf(at, NAME_SHOWN + 2, "%.*s%s", (int)name.size, (const char *)name.data,
+                       i > 0 ? "." : "");
+    }
+    return error_set(error, o->status, "the %s%srecord%s%.*s %s", language,
+                     language[0] != '\0' ? " " : "", o->path_count > 0 ? "'s field " : "",
+                     (int)utf8_cut(bytes_of_string(path), PATH_SHOWN).size, path, o->cause);
+}
+
+struct serde_value *output_values(struct serde_output *o, size_t count)
+{
+    if (count > o->values_left) {
+        (void)output_fail(o, STATUS_TOO_LARGE,
+                          "has too many values: the limit is 512 Ki and 32 for each byte of the "
+                          "record, and at most %d Mi",
+                          SERDE_VALUES_MAX >> 20);
+        return NULL;
+    }
+    o->values_left -= count;
+    struct serde_value *values = arena_take(o->arena, (count + (count == 0)) * sizeof(*values));
+    return values != NULL || output_lacks_memory(o) ? values : NULL;
+}
+
+struct serde_value *output_next_item(struct serde_output *o, struct serde_value *list, size_t more)
+{
+    struct serde_value *items = (struct serde_value *)(uintptr_t)list->items;
+    if (list->count == (size_t)list->scale) {
+        o->values_left += list->count; /* they move */
+        size_t capacity = min_u64(list->count + max_u64(more, list->count), o->values_left);
+        capacity = max_u64(capacity, list->count + 1);
+        if ((items = output_values(o, capacity)) == NULL) {
+            return NULL;
+        }
+        if (list->count > 0) {
+            memcpy(items, list->items, list->count * sizeof(*items));
+        }
+        list->items = items;
+        list->scale = (int32_t)capacity;
+    }
+    return &items[list->count++];
+}
+
 bool output_grow(struct serde_output *o, size_t more)
 {
     if (o->buf->size + more > o->size_max) {
@@ -42,7 +95,7 @@ bool output_grow(struct serde_output *o, size_t more)
                            SERDE_JSON_BYTES_MAX >> 20);
     }
     if (buf_reserve(o->buf, more) != STATUS_OK) {
-        return output_fail(o, STATUS_NO_MEMORY, "needs more memory than there is");
+        return output_lacks_memory(o);
     }
     o->end = min_u64(o->buf->capacity, o->size_max);
     return true;
@@ -105,10 +158,10 @@ static uint64_t magnitude_of(int64_t number)
     return number < 0 ? 0 - (uint64_t)number : (uint64_t)number;
 }
 
-bool output_unsigned(struct serde_output *o, uint64_t number)
+bool output_integer(struct serde_output *o, int64_t number)
 {
     return output_room(o, SCALAR_ROOM) &&
-           output_ends_at(o, put_number(output_cursor(o), number, 1));
+           output_ends_at(o, put_scaled(output_cursor(o), number < 0, magnitude_of(number), 0));
 }
 
 /* For the usual magnitudes; otherwise NULL. The number is mantissa / 2^shift. It is rounded to more and
@@ -139,13 +192,8 @@ static char *put_usual_real(char *to, double number, bool is_float)
     return NULL;
 }
 
-bool output_real(struct serde_output *o, uint64_t bits, bool is_float)
+bool output_real(struct serde_output *o, double number, bool is_float)
 {
-    double number = 0;
-    float single = 0;
-    memcpy(&number, &bits, sizeof(number));
-    memcpy(&single, &(uint32_t){(uint32_t)bits}, sizeof(single));
-    number = is_float ? (double)single : number;
     if (!isfinite(number)) {
         return output_word(o, isnan(number) ? "\"NaN\""
                               : number > 0  ? "\"Infinity\""
@@ -207,22 +255,32 @@ static bool output_long_decimal(struct serde_output *o, struct bytes unscaled, i
     return output_raw(o, bytes_of(at, (size_t)(text + sizeof(text) - at)));
 }
 
-bool output_decimal(struct serde_output *o, struct bytes unscaled, int64_t scale)
+bool serde_value_decimal(const struct serde_value *value, int128 *out)
 {
     /* A fixed has its sign in all the bytes that it does not need. */
-    while (unscaled.size > 1 && unscaled.data[0] == (unscaled.data[1] >= 0x80 ? 0xff : 0)) {
+    struct bytes unscaled = value->bytes;
+    while (unscaled.size > sizeof(uint128) &&
+           unscaled.data[0] == (unscaled.data[1] >= 0x80 ? 0xff : 0)) {
         unscaled = bytes_of(unscaled.data + 1, unscaled.size - 1);
     }
-    if (unscaled.size > sizeof(uint128) || scale < 0 || scale > 38) {
-        return output_long_decimal(o, unscaled, scale);
-    }
     uint128 bits = unscaled.size > 0 && unscaled.data[0] >= 0x80 ? ~(uint128)0 : 0;
-    for (size_t i = 0; i < unscaled.size; i++) {
+    for (size_t i = 0; i < unscaled.size && i < sizeof(bits); i++) {
         bits = bits << 8 | unscaled.data[i];
     }
-    if (unscaled.size > sizeof(int64_t)) {
+    *out = (int128)bits;
+    return unscaled.size <= sizeof(bits);
+}
+
+bool output_decimal(struct serde_output *o, struct bytes unscaled, int64_t scale)
+{
+    int128 bits = 0;
+    if (!serde_value_decimal(&(struct serde_value){.bytes = unscaled}, &bits) || scale < 0 ||
+        scale > 38) {
+        return output_long_decimal(o, unscaled, scale);
+    }
+    if (bits != (int64_t)bits) {
         char text[NUMERAL_TEXT_BYTES];
-        return output_word(o, numeral_write((int128)bits, (unsigned)scale, text));
+        return output_word(o, numeral_write(bits, (unsigned)scale, text));
     }
     int64_t number = (int64_t)bits;
     return output_room(o, SCALAR_ROOM) &&
@@ -263,14 +321,13 @@ static char *put_span(char *to, bool is_duration, int64_t seconds, uint32_t nano
                        : put_clock(to, whole, nanos);
 }
 
-/* Outside the years 1 to 9999 it is a word, as in debezium_read(). */
-static char *put_moment(char *to, enum serde_meaning meaning, int64_t seconds, uint32_t nanos)
+char *output_time_text(char to[OUTPUT_SCALAR_BYTES], enum serde_meaning meaning, int64_t seconds,
+                       uint32_t nanos)
 {
-    enum { FIRST_DAY = -719162, LAST_DAY = 2932896 };
-    int64_t days = times_floor(seconds, DAY_S);
-    if (days < FIRST_DAY || days > LAST_DAY) {
-        return stpcpy(to, "out of range");
+    if (meaning == MEANS_TIME || meaning == MEANS_DURATION) {
+        return put_span(to, meaning == MEANS_DURATION, seconds, nanos);
     }
+    int64_t days = times_floor(seconds, DAY_S);
     struct date date = date_of_days(days);
     to = put_last_digits(to, (uint64_t)date.year, 4);
     *to++ = '-';
@@ -286,45 +343,6 @@ static char *put_moment(char *to, enum serde_meaning meaning, int64_t seconds, u
     return to + (meaning == MEANS_INSTANT);
 }
 
-bool output_time(struct serde_output *o, enum serde_meaning meaning, int64_t seconds,
-                 uint32_t nanos)
-{
-    if (!output_room(o, SCALAR_ROOM)) {
-        return false;
-    }
-    char *to = output_cursor(o);
-    *to++ = '"';
-    to = meaning == MEANS_TIME || meaning == MEANS_DURATION
-             ? put_span(to, meaning == MEANS_DURATION, seconds, nanos)
-             : put_moment(to, meaning, seconds, nanos);
-    *to++ = '"';
-    return output_ends_at(o, to);
-}
-
-bool output_integer(struct serde_output *o, const struct serde_type *type, int64_t number)
-{
-    /* Debezium writes infinity as a number near the limit of 64 bits, in any unit. */
-    const uint64_t infinite = UINT64_C(9223372036800000000);
-    if (type->meaning == MEANS_ITSELF) {
-        return output_room(o, SCALAR_ROOM) &&
-               output_ends_at(o, put_scaled(output_cursor(o), number < 0, magnitude_of(number), 0));
-    }
-    if (type->meaning == MEANS_DATE) {
-        return output_time(o, MEANS_DATE, number == (int32_t)number ? number * DAY_S : INT64_MAX,
-                           0);
-    }
-    if (type->meaning != MEANS_TIME && type->meaning != MEANS_DURATION &&
-        magnitude_of(number) >= infinite) {
-        return output_word(o, number > 0 ? "\"infinity\"" : "\"-infinity\"");
-    }
-    unsigned digits = type->logical->digits;
-    int64_t per_second = digits == 3 ? 1000 : digits == 6 ? 1000000 : SECOND_NANOS;
-    int64_t rest = number % per_second;
-    rest += rest < 0 ? per_second : 0;
-    return output_time(o, type->meaning, times_floor(number, per_second),
-                       (uint32_t)rest * (SECOND_NANOS / (uint32_t)per_second));
-}
-
 /* ---- text and bytes ---- */
 
 bool output_string(struct serde_output *o, struct bytes text)
@@ -338,14 +356,10 @@ bool output_string(struct serde_output *o, struct bytes text)
         memcpy(to + 1, text.data, text.size);
         return output_ends_at(o, to + text.size + 2);
     }
-    if (!utf8_is_valid(text)) {
-        return output_fail(o, STATUS_INVALID, "is a string that is not UTF-8");
-    }
     struct json json = {.out = *o->buf};
     json_text(&json, NULL, text);
     *o->buf = json.out;
-    return json.failed ? output_fail(o, STATUS_NO_MEMORY, "needs more memory than there is")
-                       : output_room(o, 0);
+    return json.failed ? output_lacks_memory(o) : output_room(o, 0);
 }
 
 bool output_hex(struct serde_output *o, struct bytes bytes)

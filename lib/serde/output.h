@@ -1,13 +1,20 @@
-/* The JSON of one record while it is decoded. Private to this folder.
+/* One record while it is decoded: its values, and their JSON. Private to this folder.
+ *
+ * A decoder gives values as they were written. One that means more than that is SERDE_UNREAD until
+ * value_interpret(): its type says which member of the value is set. A union then has one item, and the
+ * number of its branch in `scale`.
  *
  * Functions return false after a failure. Their callers then stop, and add their field to the path. */
 #pragma once
 
 #include "lib/serde/types.h"
+#include "lib/serde/value.h"
 
-enum { OUTPUT_PATH_NAMES = 6 };
+enum { OUTPUT_PATH_NAMES = 6, OUTPUT_SCALAR_BYTES = 64 };
 
 struct serde_output {
+    struct arena *arena; /* of values */
+    size_t values_left;
     struct buf *buf;
     size_t size_max; /* of `buf` */
     size_t end;      /* the lesser of that and its capacity */
@@ -21,6 +28,15 @@ struct serde_output {
 bool output_fail(struct serde_output *o, enum status status, const char *format, ...)
     __attribute__((format(printf, 3, 4), cold));
 bool output_fail_in(struct serde_output *o, const struct serde_field *field);
+bool output_lacks_memory(struct serde_output *o);
+/* Such as: the Avro record's field items.price is cut off. `language` may be "". */
+enum status output_report(const struct serde_output *o, const char *language, struct error *error);
+
+/* Null values. NULL after a failure. */
+struct serde_value *output_values(struct serde_output *o, size_t count);
+/* Room for one more item of a list, whose capacity is in `scale`; for about `more`, if it must grow. */
+struct serde_value *output_next_item(struct serde_output *o, struct serde_value *list, size_t more);
+
 /* Private to output_room(). */
 bool output_grow(struct serde_output *o, size_t more);
 
@@ -51,11 +67,6 @@ static inline bool output_key(struct serde_output *o, const struct serde_field *
     return output_raw(o, bytes_of(field->json.data + is_first, field->json.size - is_first));
 }
 
-static inline bool output_symbol(struct serde_output *o, const struct serde_field *symbol)
-{
-    return output_raw(o, bytes_of(symbol->json.data + 1, symbol->json.size - 2));
-}
-
 /* Before a nested value. The caller decrements `depth` behind it. */
 static inline bool output_descend(struct serde_output *o)
 {
@@ -63,24 +74,66 @@ static inline bool output_descend(struct serde_output *o)
            output_fail(o, STATUS_TOO_LARGE, "is nested more than %d deep", SERDE_DEPTH_MAX);
 }
 
-bool output_unsigned(struct serde_output *o, uint64_t number);
-/* As the type's meaning says: also a date, a time or a duration. */
-bool output_integer(struct serde_output *o, const struct serde_type *type, int64_t number);
-/* From its IEEE 754 bits: the fewest digits that give it back, always with a point or an exponent. */
-bool output_real(struct serde_output *o, uint64_t bits, bool is_float);
+bool output_integer(struct serde_output *o, int64_t number);
+/* The fewest digits that give it back, always with a point or an exponent. */
+bool output_real(struct serde_output *o, double number, bool is_float);
 bool output_string(struct serde_output *o, struct bytes text);
 bool output_hex(struct serde_output *o, struct bytes bytes);
 /* From big-endian two's complement. */
 bool output_decimal(struct serde_output *o, struct bytes unscaled, int64_t scale);
-/* Since 1970, since midnight, or as a duration. `nanos` is 0 to 999,999,999, and counts forwards. */
-bool output_time(struct serde_output *o, enum serde_meaning meaning, int64_t seconds,
-                 uint32_t nanos);
+/* Since 1970 and within the years 1 to 9999, since midnight, or as a duration. Returns the end. */
+char *output_time_text(char to[OUTPUT_SCALAR_BYTES], enum serde_meaning meaning, int64_t seconds,
+                       uint32_t nanos);
 
-/* The decoders. Protobuf's reads the message's index too, and sets *out_message. */
+/* value.c */
+
+/* For a value that is SERDE_UNREAD. Only a union stays so. The items of a nested value are not changed. */
+bool value_interpret(struct serde_output *o, struct serde_value *value);
+bool output_value(struct serde_output *o, struct serde_value value);
+
+static inline struct serde_value value_of_integer(const struct serde_type *type, int64_t number)
+{
+    bool is_plain = type->meaning == MEANS_ITSELF && type->kind != KIND_ENUM &&
+                    (type->kind != KIND_UINT64 || number >= 0);
+    return (struct serde_value){
+        .kind = is_plain ? SERDE_INTEGER : SERDE_UNREAD, .type = type, .integer = number};
+}
+
+/* From its IEEE 754 bits. */
+static inline struct serde_value value_of_real(const struct serde_type *type, uint64_t bits)
+{
+    struct serde_value value = {.kind = SERDE_DOUBLE, .type = type};
+    float single = 0;
+    memcpy(&value.real, &bits, sizeof(bits));
+    if (type->kind == KIND_FLOAT) {
+        memcpy(&single, &(uint32_t){(uint32_t)bits}, sizeof(single));
+        value.kind = SERDE_FLOAT;
+        value.real = (double)single;
+    }
+    return value;
+}
+
+/* serde.c */
+
+extern const char *const serde_languages[];
+
+/* The record's type, and its payload without compression and without Protobuf's index of the message. Sets
+ * o->values_left. */
+bool serde_open(struct serde_output *o, const struct serde_schema *schema,
+                const struct framing *record, struct serde_type **out_type,
+                struct bytes *out_payload);
+
+/* The decoders. */
 bool avro_decode(struct serde_output *o, const struct serde_type *type, enum framing_kind framing,
-                 struct bytes payload);
-bool protobuf_decode(struct serde_output *o, const struct serde_schema *schema,
-                     const struct framing *framing, struct bytes payload,
-                     struct serde_type **out_message);
+                 struct bytes payload, struct serde_value *out);
+/* A field's default. */
+bool avro_decode_default(struct serde_output *o, const struct serde_field *field,
+                         struct serde_value *out);
+bool protobuf_decode(struct serde_output *o, const struct serde_type *message, struct bytes payload,
+                     struct serde_value *out);
+/* What a field is if the record lacks it. */
+struct serde_value protobuf_default(const struct serde_field *field);
+/* Or an enum's symbol. NULL: there is none. */
+const struct serde_field *protobuf_field(const struct serde_type *type, int64_t number);
 bool json_schema_decode(struct serde_output *o, const struct serde_schema *schema,
                         struct bytes payload);

@@ -1,16 +1,16 @@
 #include "lib/serde/serde.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/minmax.h"
-#include "base/text.h"
 #include "lib/gzip/gzip.h"
 #include "lib/serde/output.h"
 
 enum { COMPILED_BYTES_MAX = 128 * 1024 * 1024 };
+
+const char *const serde_languages[] = {"Avro", "Protobuf", "JSON"};
 
 bool serde_format_read(struct bytes word, enum serde_format *out)
 {
@@ -85,68 +85,81 @@ void serde_free(struct serde_schema *schema)
     free(schema);
 }
 
-/* Such as: the Avro record's field items.price is cut off */
-static enum status report_failure(const struct serde_output *o, enum serde_format format,
-                                  struct error *error)
+static bool unpack_payload(struct serde_output *o, struct bytes *payload)
 {
-    enum { NAME_SHOWN = 40, PATH_SHOWN = 100 };
-    static const char *const formats[] = {"Avro", "Protobuf", "JSON"};
-    char path[OUTPUT_PATH_NAMES * (NAME_SHOWN + 1) + sizeof("...")] = "";
-    char *at = stpcpy(path, o->path_count > OUTPUT_PATH_NAMES ? "..." : "");
-    for (size_t i = min_u64(o->path_count, OUTPUT_PATH_NAMES); i-- > 0;) {
-        struct bytes name = utf8_cut(o->path[i], NAME_SHOWN);
-        at += snprintf(at, NAME_SHOWN + 2, "%.*s%s", (int)name.size, (const char *)name.data,
-                       i > 0 ? "." : "");
+    AUTO(buf_release) struct buf room = {0};
+    enum status status = gzip_unpack(*payload, SERDE_PAYLOAD_BYTES_MAX, &room);
+    if (status == STATUS_OK) {
+        *payload = arena_copy(o->arena, buf_bytes(&room));
     }
-    return error_set(error, o->status, "the %s record%s%.*s %s", formats[format],
-                     o->path_count > 0 ? "'s field " : "",
-                     (int)utf8_cut(bytes_of_string(path), PATH_SHOWN).size, path, o->cause);
+    return status == STATUS_TOO_LARGE
+               ? output_fail(o, status, "has more than %d MiB without compression",
+                             SERDE_PAYLOAD_BYTES_MAX >> 20)
+           : status == STATUS_NO_MEMORY || payload->data == NULL
+               ? output_lacks_memory(o)
+               : status == STATUS_OK ||
+                     output_fail(o, STATUS_INVALID,
+                                 "is not compressed with zlib, as its header says");
 }
 
-static bool unpack_payload(struct serde_output *o, const struct framing *record, struct buf *room,
-                           struct bytes *out)
+bool serde_open(struct serde_output *o, const struct serde_schema *schema,
+                const struct framing *record, struct serde_type **out_type,
+                struct bytes *out_payload)
 {
-    enum status status = record->is_compressed
-                             ? gzip_unpack(record->payload, SERDE_PAYLOAD_BYTES_MAX, room)
-                             : STATUS_OK;
-    *out = never_null(record->is_compressed ? buf_bytes(room) : record->payload);
-    if (status == STATUS_TOO_LARGE || out->size > SERDE_PAYLOAD_BYTES_MAX) {
+    enum { VALUES_LEAST = 512 * 1024, VALUES_PER_BYTE = 32 };
+    *out_type = schema->root;
+    *out_payload = never_null(record->payload);
+    if (record->is_compressed && !unpack_payload(o, out_payload)) {
+        return false;
+    }
+    if (out_payload->size > SERDE_PAYLOAD_BYTES_MAX) {
         return output_fail(o, STATUS_TOO_LARGE, "has more than %d MiB without compression",
                            SERDE_PAYLOAD_BYTES_MAX >> 20);
     }
-    return status == STATUS_OK ||
-           (status == STATUS_NO_MEMORY
-                ? output_fail(o, status, "needs more memory than there is")
-                : output_fail(o, STATUS_INVALID,
-                              "is not compressed with zlib, as its header says"));
+    o->values_left = min_u64(VALUES_LEAST + VALUES_PER_BYTE * out_payload->size, SERDE_VALUES_MAX);
+    return schema->format != SERDE_PROTOBUF ||
+           (*out_type = protobuf_message(schema, record, out_payload)) != NULL ||
+           output_fail(o, STATUS_INVALID,
+                       record->header != NULL
+                           ? "has no header that names one of its schema's messages"
+                           : "does not begin with the index of one of its schema's messages");
+}
+
+static bool write_record(struct serde_output *o, const struct serde_schema *schema,
+                         const struct framing *record, struct serde_type **out_type)
+{
+    enum { JSON_BYTES_LEAST = 4 * 1024 * 1024, JSON_BYTES_PER_BYTE = 256 };
+    struct serde_value value = {0};
+    struct bytes payload;
+    if (!serde_open(o, schema, record, out_type, &payload)) {
+        return false;
+    }
+    o->size_max = o->buf->size + min_u64(JSON_BYTES_LEAST + JSON_BYTES_PER_BYTE * payload.size,
+                                         SERDE_JSON_BYTES_MAX);
+    o->end = min_u64(o->buf->capacity, o->size_max);
+    if (schema->format == SERDE_JSON) {
+        return json_schema_decode(o, schema, payload);
+    }
+    return (schema->format == SERDE_AVRO ? avro_decode(o, *out_type, record->kind, payload, &value)
+                                         : protobuf_decode(o, *out_type, payload, &value)) &&
+           output_value(o, value);
 }
 
 enum status serde_decode(const struct serde_schema *schema, const struct framing *record,
                          struct buf *out, const struct serde_stated **out_stated,
                          struct error *error)
 {
-    enum { JSON_BYTES_LEAST = 4 * 1024 * 1024, JSON_BYTES_PER_BYTE = 256 };
-    AUTO(buf_release) struct buf unpacked = {0};
+    AUTO(arena_release) struct arena arena = {0};
     char cause[ERROR_TEXT_BYTES];
-    struct serde_output o = {.buf = out, .cause = cause};
-    struct serde_type *type = schema->root;
-    struct bytes payload;
+    struct serde_output o = {.arena = &arena, .buf = out, .cause = cause};
+    struct serde_type *type = NULL;
     const size_t before = out->size;
-    if (!unpack_payload(&o, record, &unpacked, &payload)) {
-        return report_failure(&o, schema->format, error);
-    }
-    o.size_max = before + min_u64(JSON_BYTES_LEAST + JSON_BYTES_PER_BYTE * payload.size,
-                                  SERDE_JSON_BYTES_MAX);
-    o.end = min_u64(out->capacity, o.size_max);
-    bool is_decoded = schema->format == SERDE_AVRO ? avro_decode(&o, type, record->kind, payload)
-                      : schema->format == SERDE_PROTOBUF
-                          ? protobuf_decode(&o, schema, record, payload, &type)
-                          : json_schema_decode(&o, schema, payload);
+    bool is_decoded = write_record(&o, schema, record, &type);
     const struct serde_stated *stated = is_decoded && out_stated != NULL ? serde_state(type) : NULL;
     if (!is_decoded || (out_stated != NULL && stated == NULL)) {
         out->size = before;
         return is_decoded ? error_set(error, STATUS_NO_MEMORY, "out of memory")
-                          : report_failure(&o, schema->format, error);
+                          : output_report(&o, serde_languages[schema->format], error);
     }
     if (out_stated != NULL) {
         *out_stated = stated;

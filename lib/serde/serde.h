@@ -1,6 +1,6 @@
 /* Decodes what a schema registry's serializers write: Avro, Protobuf and JSON. A schema is compiled once.
- * Each record then becomes JSON, and the schema states its columns. docs/reference/schema-types.md says
- * how types are mapped.
+ * Here a record becomes JSON, and the schema states its columns. resolve.h reads it into a reader's columns
+ * instead. docs/reference/schema-types.md says how types are mapped.
  *
  * Pure. Any number of threads may use a compiled schema at once. */
 #pragma once
@@ -15,6 +15,8 @@ enum {
     SERDE_PAYLOAD_BYTES_MAX = 16 * 1024 * 1024, /* after decompression */
     /* A record's JSON has at most 4 MiB and 256 times its payload, and never more than this. */
     SERDE_JSON_BYTES_MAX = 64 * 1024 * 1024,
+    /* It has at most 512 Ki values and 32 for each byte of its payload, and never more than this. */
+    SERDE_VALUES_MAX = 4 * 1024 * 1024,
 };
 
 enum serde_format { SERDE_AVRO, SERDE_PROTOBUF, SERDE_JSON };

@@ -65,7 +65,9 @@ struct serde_field {
     struct bytes name;
     struct bytes json; /* a comma, the name in quotes and a colon */
     struct serde_type *type;
-    struct bytes fallback; /* its default as JSON, or empty */
+    struct bytes fallback;       /* its default as JSON, or empty */
+    const struct bytes *aliases; /* Avro's */
+    uint32_t alias_count;
     bool is_optional;
     int32_t number; /* Protobuf's */
     uint32_t oneof; /* ditto: counted from 1 in its message; 0: it is in none */
@@ -162,6 +164,9 @@ struct bytes serde_last_name(struct bytes name);
 
 /* stated.c. NULL: out of memory. */
 const struct serde_stated *serde_state(struct serde_type *type);
+
+/* avro_schema.c. What a union calls this type, unless two of its branches would have that name. */
+struct bytes avro_branch_name(const struct serde_type *type);
 
 /* protobuf_message.c. Takes what names the message off *payload. NULL: the schema has no such message. */
 struct serde_type *protobuf_message(const struct serde_schema *schema,

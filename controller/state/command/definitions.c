@@ -10,6 +10,7 @@
 #include "controller/state/command/teams.h"
 #include "controller/state/db/definition_tags.h"
 #include "controller/state/db/owner.h"
+#include "lib/delivery/spec/history.h"
 #include "lib/delivery/spec/spec.h"
 #include "lib/delivery/spec/target.h"
 #include "proto/schema/command_version.h"
@@ -321,6 +322,20 @@ static void delete_orders(struct db *db, const Weir__Definition *row)
     }
 }
 
+static void delete_history(struct db *db, const Weir__Definition *row)
+{
+    const char *kind = strcmp(row->kind, SPEC_KIND) == 0 ? HISTORY_OF_DELIVERY
+                       : strcmp(row->kind, "sql") == 0   ? HISTORY_OF_SQL
+                                                         : NULL;
+    AUTO(free_row)
+    Weir__Definition *history = kind != NULL && command_has_reached(db, COMMAND_VERSION_9)
+                                    ? db_definition_find(db, kind, row->name)
+                                    : NULL;
+    if (history != NULL) {
+        db_definition_delete(db, history->id);
+    }
+}
+
 static void delete_row(struct db *db, const Weir__DefinitionControl *in,
                        const Weir__Definition *row, struct db_result *result)
 {
@@ -331,6 +346,7 @@ static void delete_row(struct db *db, const Weir__DefinitionControl *in,
     } else if (change_leases(db, in, false, result)) {
         keep_tags(db, row, result);
         delete_orders(db, row);
+        delete_history(db, row);
         db_definition_delete(db, row->id);
         answer(db, row, result);
     }

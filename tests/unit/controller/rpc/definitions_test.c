@@ -92,8 +92,9 @@ static enum status call_for_kind(struct rig *rig, Weir__DefinitionControl__Actio
 
 TEST_IN(rig_setup, rig_teardown, orders_are_deleted_with_their_delivery)
 {
-    static const char *const kinds[] = {"sql", "delivery", "delivery-release", "delivery-redrive",
-                                        "delivery-test"};
+    static const char *const kinds[] = {
+        "sql",           "delivery",        "delivery-release", "delivery-redrive",
+        "delivery-test", "delivery-schemas"};
     struct rig *rig = *state;
     for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
         assert_int_equal(call_for_kind(rig, WEIR__DEFINITION_CONTROL__ACTION__CREATE, kinds[i]),

@@ -215,7 +215,7 @@ SERDE_TEST(a_few_bytes_cannot_become_huge)
     }
     doubling = (const char *)arena_format(&arena, "[%s]", doubling).data;
     assert_string_equal(compile_with(SERDE_AVRO, "`R59`", doubling), "");
-    assert_has(decode(""), "makes too much JSON");
+    assert_has(decode(""), "has too many values");
     assert_string_equal(compile_with(SERDE_AVRO, "[`null`,`R59`]", doubling), "");
     assert_string_equal(decode("00"), "null");
     assert_true(columns_are_valid((const char *)stated->columns.data));
