@@ -194,11 +194,13 @@ static bool run_controllers(struct site *site)
             seen[SEEN_CONTROLLER_MISSED_START]++;
         }
     }
-    if (once_in(2)) { /* meanwhile, the same step may be proposed again */
-        for (size_t i = 0; i < site->proposal_count; i++) {
-            apply(site, site->proposals[i]);
-        }
-        drop_proposals(site);
+    /* Meanwhile, the same step may be proposed again. */
+    while (site->proposal_count > 0 && !once_in(3)) {
+        apply(site, site->proposals[0]);
+        weir__cmd_site__free_unpacked(site->proposals[0], NULL);
+        site->proposal_count--;
+        memmove(site->proposals, site->proposals + 1,
+                site->proposal_count * sizeof(Weir__CmdSite *));
     }
     return true;
 }
