@@ -10,6 +10,7 @@
 #include "lib/record/duplicates.h"
 #include "lib/record/map_keys.h"
 #include "lib/record/names.h"
+#include "lib/record/placeholder.h"
 #include "lib/record/scalar.h"
 #include "lib/record/scan.h"
 #include "lib/record/widen.h"
@@ -352,6 +353,13 @@ static bool is_passed_over(const struct reading *r, const struct column *field, 
                          : r->is_deletion && !r->reader->is_key[field - r->reader->columns->column];
 }
 
+/* Of the value that comes next. `field` may be NULL. */
+static bool would_store_placeholder(const struct reading *r, const struct column *field)
+{
+    return (field != NULL || r->reader->columns->rest != NULL) &&
+           placeholder_in_json(bytes_of(r->json.at, (size_t)(r->json.end - r->json.at)));
+}
+
 /* A database is sent the record's own digits. */
 static bool loses_digits(const struct reading *r, const struct column *column,
                          const struct cell *cell)
@@ -412,6 +420,11 @@ static enum status read_member(struct reading *r, const struct column *parent, s
                                                      : find_field(r, parent, text);
     if (r->reader->is_key != NULL && parent->number == 0 && is_passed_over(r, field, name.raw)) {
         return scan_value(&r->json, NULL) ? STATUS_OK : STATUS_INVALID;
+    }
+    if (r->reader->is_key != NULL && parent->number == 0 && would_store_placeholder(r, field)) {
+        text = utf8_cut(bytes_of(name.raw.data, utf8_valid(name.raw)), SHOWN_BYTES);
+        return error_set(r->error, STATUS_VALIDATION, "Column \"%.*s\" " PLACEHOLDER_REASON ".",
+                         (int)text.size, (const char *)text.data);
     }
     if (field == NULL) {
         return r->json.arena->failed ? STATUS_NO_MEMORY

@@ -42,7 +42,7 @@ struct row_reader {
     struct unmatched *unmatched; /* counts the members that accepted rows leave out; may be NULL */
     bool keeps_nested; /* nested values are stored as JSON, so none of their members is lost */
     /* If records are changes (change.h): for each top-level column, whether it is part of the key,
-     * which every row must then have. Else NULL. */
+     * which every row must then have. A placeholder (placeholder.h) then rejects its row. Else NULL. */
     const bool *is_key;
     /* May be set if the columns evolve. A value that does not fit then rejects no row, and the cells of a
      * row with such a value are not fit to be stored. */

@@ -9,6 +9,7 @@
 #include "lib/record/change.h"
 #include "lib/record/columns.h"
 #include "lib/record/numeral.h"
+#include "lib/record/placeholder.h"
 #include "lib/record/scalar.h"
 #include "lib/record/scan.h"
 #include "lib/record/times.h"
@@ -284,43 +285,6 @@ static struct envelope envelope_of(struct bytes event)
     return envelope;
 }
 
-#define PLACEHOLDER "__debezium_unavailable_value"
-
-/* An array of numbers has the placeholder's bytes as its elements. */
-static bool spells_placeholder(struct bytes array)
-{
-    struct json_reader json = scan_of(array, NULL);
-    struct bytes element;
-    const char *next = PLACEHOLDER;
-    for (int64_t byte = 0; next_element(&json, &element); next++) {
-        if (*next == '\0' || !integer_in(element, INT64_MAX, &byte) || byte != *next) {
-            return false;
-        }
-    }
-    return *next == '\0';
-}
-
-/* PostgreSQL does not log a large value that an update leaves unchanged. Debezium has a placeholder
- * for it: as text, in base64 or hex, as a UUID or as an hstore, and each of them in an array. */
-static bool is_placeholder(struct bytes value)
-{
-    struct json_reader json = scan_of(value, NULL);
-    if (value.data[0] == '[') {
-        if (spells_placeholder(value)) {
-            return true;
-        }
-        if (!next_element(&json, &value)) {
-            return false;
-        }
-    }
-    return value_is(value, "\"" PLACEHOLDER "\"") ||
-           value_is(value, "\"X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ==\"") ||
-           value_is(value, "\"X'5F5F646562657A69756D5F756E617661696C61626C655F76616C7565'\"") ||
-           value_is(value, "\"b68a35a7-17ad-35b3-af2a-ae46edb4545a\"") ||
-           value_is(value, "\"{\\\"" PLACEHOLDER "\\\":\\\"" PLACEHOLDER "\\\"}\"") ||
-           (begins_object(value) && value_at(value, PLACEHOLDER).size > 0);
-}
-
 /* Events mostly repeat the last one. */
 bool debezium_collect_schema(struct buf *schemas, struct bytes fields)
 {
@@ -370,8 +334,7 @@ static enum status write_change(const struct envelope *event, struct bytes flat,
         }
         json_key(out, name);
         const char *wrong =
-            !is_deletion && is_placeholder(value)
-                ? "is unavailable in the Debezium event: give its table REPLICA IDENTITY FULL"
+            !is_deletion && placeholder_in_json(value) ? PLACEHOLDER_REASON
             : !write_field(schema_of_field(fields, &cursor, raw.raw), value, out)
                 ? "is no decimal of up to 38 digits: set Debezium's decimal.handling.mode to string"
                 : NULL;

@@ -420,6 +420,20 @@ def test_health_names_the_position_of_an_event_without_its_large_value(delivery,
     assert re.search("REPLICA IDENTITY FULL.*sequence number", delivery.finding("table_lacks_changes")["what"])
 
 
+WORD = "__debezium_unavailable_value"
+PLACEHOLDERS = [WORD, base64.b64encode(WORD.encode()).decode(), WORD.encode().hex(), [WORD], list(WORD.encode()), {WORD: WORD},
+                {"string": WORD}, ["b68a35a7-17ad-35b3-af2a-ae46edb4545a"], json.dumps({WORD: WORD}, separators=(",", ":"))]
+
+
+def test_a_flattened_placeholder_overwrites_nothing(delivery, database):
+    database.run(f"CREATE TABLE {delivery.name} (id int PRIMARY KEY, body text)")
+    delivery.start("db", [{"id": 1, "body": "long"}, {"id": 2, "body": "gone"}], "--columns", "id int, body string", "--unique-keys", "id")
+    assert delivery.put(*({"id": 1, "body": one} for one in PLACEHOLDERS), {"id": 2, "body": WORD, "__deleted": "true"},
+                        {"id": 3, "body": f"about {WORD}", "other": WORD}) == len(PLACEHOLDERS)
+    assert database.ask(f"TABLE {delivery.name} ORDER BY id").splitlines() == ["1|long", f"3|about {WORD}"]
+    assert "REPLICA IDENTITY FULL" in delivery.finding("table_lacks_changes")["what"]
+
+
 def test_postgres_gets_debeziums_json_as_it_is(delivery, database):
     fields, texts = [OLD_FIELDS[0], {"field": "j", "type": "string", "name": "io.debezium.data.Json"}], ['{"a": 1}', "5", '"x"', "null", "true"]
     delivery.start("db", [event(fields, "r", id=id, j=text) for id, text in enumerate(texts)], "--columns", "auto", *DEBEZIUM)

@@ -338,6 +338,16 @@ def test_an_undeclared_column_may_be_unavailable(stream):
     assert stream.sql("CREATE TABLE $s (id INT PRIMARY KEY NOT ENFORCED, n INT) WITH ('format' = 'debezium-json'); SELECT * FROM $s")[0] == [(1, 2)]
 
 
+def test_a_flattened_placeholder_replaces_no_row_of_a_table(stream):
+    word = "__debezium_unavailable_value"
+    changes = [{"body": "long"}, {"body": word}, {"data": base64.b64encode(word.encode()).decode()}, {"tags": [word]},
+               {"counts": list(word.encode())}, {"body": f"about {word}", "other": word}]
+    stream.put_records(*(json.dumps({"id": 1} | one) for one in changes))
+    rows, said = stream.sql("CREATE TABLE $s (id INT PRIMARY KEY NOT ENFORCED, body STRING, data BYTES, tags ARRAY<STRING>, counts ARRAY<INT>);"
+                            "SELECT * FROM $s")
+    assert {row[1] for row in rows} == {"long", f"about {word}"} and "REPLICA IDENTITY FULL" in said
+
+
 def test_a_delivery_assumes_nothing(stream):
     bad = ["Title\nk,n\na,1\n", "a,1\nb,2\n", "x,y"]
     stream.put_records("a;b;c\n1,5;13/02/2026;7\n", *bad)

@@ -45,7 +45,7 @@ struct record_reader {
     size_t *unfolded; /* columns within the list: NULL when it is empty */
     size_t unfolded_count;
     bool has_list, has_not_null, is_lenient, is_table;
-    bool keeps_text_keys;
+    bool keeps_text_keys, refuses_placeholders;
     bool is_strict;              /* READING_STRICT */
     struct layouts *layouts;     /* of JSON */
     uint64_t objects;            /* read so far */
@@ -85,6 +85,9 @@ bool key_read_column(struct record_reader *reader, size_t column, const struct r
 /* Whether key_read_column() defines which row a tombstone deletes. */
 bool key_has_stated_format(const struct record_reader *reader);
 
+/* Any record of a reader that refuses_placeholders. */
+void guarded_record(struct record_reader *reader, struct bytes record,
+                    const struct record_sink *sink);
 /* A record that may be gzip or a Debezium event, and one that is neither. */
 void wrapped_record(struct record_reader *reader, struct bytes record,
                     const struct record_sink *sink);

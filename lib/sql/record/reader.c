@@ -188,7 +188,11 @@ bool skip_unmatched(const struct record_reader *reader, struct json_reader *json
 void record_read(struct record_reader *reader, struct bytes record, const struct record_sink *sink)
 {
     record = record.data ? record : bytes_of("", 0);
-    (reader->format.has_parts ? record_with_parts : record_value)(reader, record, sink);
+    if (reader->refuses_placeholders) {
+        guarded_record(reader, record, sink);
+    } else {
+        (reader->format.has_parts ? record_with_parts : record_value)(reader, record, sink);
+    }
 }
 
 void record_value(struct record_reader *reader, struct bytes record, const struct record_sink *sink)

@@ -70,6 +70,9 @@ struct record_reader *record_reader_new(struct arena *arena, const struct record
 void record_reader_be_lenient(struct record_reader *reader);
 void record_reader_read_table(struct record_reader *reader);
 
+/* For a table with a key: a row with Debezium's placeholder (lib/record/placeholder.h) is an error. */
+void record_reader_refuse_placeholders(struct record_reader *reader);
+
 /* Whether it reads tombstones as release 1.2 did, with TOMBSTONE_KEYS_TEXT whatever its format says. */
 void record_reader_keep_text_keys(struct record_reader *reader, bool keeps);
 
