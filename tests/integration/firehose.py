@@ -179,7 +179,7 @@ def expressions(rig):
         return {json.loads(base64.b64decode(line["rawData"]))["n"]: line["errorMessage"]
                 for line in map(json.loads, rig.text("unsorted").splitlines())}
     wait_until(lambda: len(failed()) == len(numbers) - 3, 90, lambda: f"failed are only {failed()}")
-    expect("256 MiB" in failed()[7] and failed()[9] == "no" and "5 seconds" in failed()[8], failed())
+    expect("256 MiB" in failed()[7] and failed()[9].endswith(": no") and "5 seconds" in failed()[8], failed())
     refused("InvalidArgumentException", "uses env", create, name="x", value="{kind: env.HOME, size: 1}")
     refused("InvalidArgumentException", "no function nothing", create, name="x", value="{kind: .a | nothing, size: .n}")
     refused("InvalidArgumentException", "cannot compile", create, name="x", value="{kind: .a size: .n}")
