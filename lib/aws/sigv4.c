@@ -389,7 +389,10 @@ static void sign(const struct sigv4_request *request, const struct sigv4_parts *
     sha256_mac(bytes_of(key, SIGV4_KEY_BYTES), text, sizeof(text) / sizeof(*text), out);
 }
 
-static enum status no_key(enum sigv4_key found, struct arena *arena, struct api_error *error)
+enum { ID_CHARACTERS = 20 }; /* of an access key, here and at AWS */
+
+static enum status no_key(enum sigv4_key found, struct bytes id, struct arena *arena,
+                          struct api_error *error)
 {
     if (found == SIGV4_KEY_UNAVAILABLE) {
         return api_error_of_status(error, STATUS_UNAVAILABLE);
@@ -404,8 +407,12 @@ static enum status no_key(enum sigv4_key found, struct arena *arena, struct api_
                              "cluster had this service. Assume the role again after all "
                              "controllers are upgraded.");
     }
-    return api_error_set(error, arena, EXCEPTION_UNRECOGNIZED_CLIENT,
-                         "The security token included in the request is invalid.");
+    return api_error_set(
+        error, arena, EXCEPTION_UNRECOGNIZED_CLIENT,
+        "The security token included in the request is invalid.%s",
+        id.size == ID_CHARACTERS
+            ? ""
+            : " Only weir dev accepts a test key. Create a key for this cluster: weirctl key create NAME --allow put:STREAM --export");
 }
 
 static struct sigv4_result claimed_caller(const struct sigv4_parts *parts,
@@ -438,7 +445,7 @@ static enum status check_signature(const struct sigv4_request *request,
     OPENSSL_cleanse(key, sizeof key);
     bool same = CRYPTO_memcmp(ours, parts->signature_bytes, sizeof ours) == 0;
     if (found != SIGV4_KEY_FOUND) {
-        return no_key(found, arena, error);
+        return no_key(found, parts->access_key, arena, error);
     }
     if (!same) {
         return refuse(error, arena, SIGV4_MISMATCH);
@@ -472,7 +479,6 @@ static bool is_region_name(struct bytes text)
 /* The form of our permanent and temporary access keys. */
 static bool is_our_key(struct bytes id)
 {
-    enum { ID_CHARACTERS = 20 };
     return id.size == ID_CHARACTERS && (has_prefix(id, "WEIR") || has_prefix(id, "WEIT"));
 }
 
@@ -497,7 +503,7 @@ static enum status accept_unverified(const struct sigv4_parts *parts, const stru
                                              result.principal, rules->data);
         OPENSSL_cleanse(key, sizeof key);
         if (found != SIGV4_KEY_FOUND) {
-            return no_key(found, arena, error);
+            return no_key(found, parts->access_key, arena, error);
         }
     } else {
         result.is_foreign = true;

@@ -18,7 +18,7 @@ endif()
 
 weir_library(http
     SOURCES proxy.c server.c connection.c exchange.c answer.c date.c http1.c http1_check.c ${head_source}
-            http1_conn.c response.c http2.c http2_answer.c
+            http1_conn.c response.c http2.c http2_answer.c plaintext.c
     LINK base proto_net PkgConfig::NGHTTP2 ${head_library})
 
 # Newer than 1.52, and in Debian's 1.52 by its security update.

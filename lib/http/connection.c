@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/minmax.h"
 #include "lib/http/internal.h"
+#include "lib/http/plaintext.h"
 
 static const char preface[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
@@ -370,6 +371,7 @@ static void on_closed(struct stream *stream, const struct error *why)
 
 const struct stream_handlers http_stream_handlers = {
     .accepted = on_accepted,
+    .refuse_plaintext = http_refuse_plaintext,
     .opened = on_opened,
     .received = on_received,
     .drained = on_drained,

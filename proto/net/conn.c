@@ -428,6 +428,10 @@ static void read_cleartext(struct conn *conn)
 /* False: more has to come, or it has failed. */
 static bool shake_hands(struct conn *conn)
 {
+    if (!conn->is_dialer && conn->events->refuses != NULL && SSL_in_before(conn->ssl) == 1 &&
+        conn->events->refuses(conn)) {
+        return false;
+    }
     uint64_t began_us = net_clock_us();
     int ssl_error = tls_handshake(conn);
     handshakes_spend(conn->loop, net_clock_us() - began_us);
@@ -544,6 +548,16 @@ void conn_linger(struct conn *conn)
         conn_read_on(conn);
     }
     conn_resume(conn);
+    net_turn_schedule(conn->loop, &conn->flush);
+}
+
+void conn_refuse(struct conn *conn, struct bytes answer)
+{
+    if (!out_append(conn, answer.data, answer.size)) {
+        conn_close(conn);
+        return;
+    }
+    conn->is_lingering = true;
     net_turn_schedule(conn->loop, &conn->flush);
 }
 

@@ -34,6 +34,9 @@ struct conn_events {
     /* Only for those with is_relayed: takes the header off conn->in with conn_take_header(). False:
      * there is nothing to go on with. */
     bool (*relayed)(struct conn *conn);
+    /* May be NULL. conn->in has the first bytes for an accepted handshake. True: it has ended the
+     * connection instead. */
+    bool (*refuses)(struct conn *conn);
     void (*established)(struct conn *conn); /* the handshake is over */
     /* New bytes in rx [begin, end). The reader advances `begin` over what it has taken and sets
      * rx_wanted to the bytes that it needs to see together before it can go on. */
@@ -123,6 +126,9 @@ void conn_commit(struct conn *conn, size_t size);
 
 /* Plaintext of any size, copied or encrypted before it returns. */
 void conn_send(struct conn *conn, struct bytes bytes);
+
+/* Sends these bytes past TLS, whose handshake has not begun, then as conn_linger(). */
+void conn_refuse(struct conn *conn, struct bytes answer);
 
 size_t conn_queued(const struct conn *conn);
 

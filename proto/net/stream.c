@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/cleanup.h"
 #include "proto/net/acceptor.h"
 #include "proto/net/conn.h"
 #include "proto/net/handshakes.h"
@@ -126,8 +127,28 @@ static bool on_relayed(struct conn *conn)
     return !stream->is_ending;
 }
 
+static void on_timeout(struct net_timer *timer);
+
+static bool refuses_plaintext(struct conn *conn)
+{
+    struct stream *stream = stream_of(conn);
+    AUTO(buf_release) struct buf answer = {0};
+    uint64_t at_ms = net_now_ms(conn->loop) + STREAM_LINGER_MS;
+    if (stream->handlers->refuse_plaintext == NULL ||
+        stream->handlers->refuse_plaintext(conn->in, &answer) != STATUS_OK ||
+        net_timer_start(conn->loop, &stream->timer, at_ms, on_timeout) != STATUS_OK) {
+        return false;
+    }
+    stream->is_ending = true;
+    status_ignore(error_set(&stream->why, STATUS_CORRUPT, "%s does not use TLS", conn->address),
+                  "it is for `closed`");
+    conn_refuse(conn, buf_bytes(&answer));
+    return true;
+}
+
 static const struct conn_events events = {
     .relayed = on_relayed,
+    .refuses = refuses_plaintext,
     .established = on_established,
     .received = on_received,
     .drained = on_drained,

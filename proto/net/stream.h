@@ -20,6 +20,9 @@ struct stream_handlers {
     /* Somebody connected. False turns the connection away at once, before any TLS; no other
      * callback comes for it then. The place to call stream_set_data(). */
     bool (*accepted)(struct stream *stream, void *listener_data);
+    /* May be NULL. Gets the first bytes at a TLS port. With OK, `out` is sent without TLS, and the
+     * stream ends unopened. */
+    enum status (*refuse_plaintext)(struct bytes first, struct buf *out);
     /* The handshake is over, or there is none. */
     void (*opened)(struct stream *stream);
     /* Returns how many of the bytes it has taken. The rest is shown again, with more behind it when
