@@ -12,7 +12,7 @@ weir_library(analytics_live SOURCES live/live.c live/shards.c live/outputs.c liv
             live/inputs.c live/clocks.c live/comparison.c live/pairing.c live/retired.c live/mismatch.c live/kept.c
             live/course_state.c live/history.c live/past_drains.c live/shifts.c live/phase.c live/sized.c
             live/parts.c live/sample.c live/rejections.c live/retry.c
-    LINK analytics_merge registry rejected analytics_exchange analytics_schedule weir_client)
+    LINK analytics_merge registry rejected analytics_exchange analytics_schedule kafka_batch weir_client)
 
 weir_library(analytics_snapshots SOURCES snapshots/snapshots.c LINK base weir_client)
 weir_library(analytics_definition SOURCES definition/definition.c definition/status.c LINK base flow weir_headers)
@@ -20,6 +20,7 @@ weir_library(analytics_streams SOURCES definition/streams.c LINK analytics_defin
 weir_library(analytics_stated SOURCES stated/stated.c LINK analytics_definition sql_plan weir_client)
 weir_library(analytics_tables SOURCES tables/stream.c tables/abandoned.c LINK analytics_definition weir_client)
 weir_library(analytics_prepare SOURCES prepare/prepare.c prepare/division.c prepare/forecast.c prepare/retained.c
+            prepare/loops.c
     LINK analytics_live analytics_streams aws)
 weir_library(analytics_requests SOURCES requests/compile.c requests/discover.c requests/requests.c
     LINK analytics_prepare analytics_tables aws)

@@ -579,7 +579,16 @@ void judge_flow(struct judge *judge, const Weir__Flow *flow, const struct weir_a
         add_changed_columns(judge, &p, flow->counts->flaws);
     }
     p.about.code = p.wording->codes[state] != NULL ? p.wording->codes[state] : common_codes[state];
-    add_state(judge, &p, state);
+    const bool is_stale = flow->kind == FLOW_KIND(SQL) &&
+                          strncmp(flow->error, FLOW_SQL_STALE, strlen(FLOW_SQL_STALE)) == 0;
+    if (!is_stale || state != FLOW_FAILING) {
+        add_state(judge, &p, state);
+    }
+    if (is_stale) {
+        p.about.code = CODE(sql_stale_rows);
+        judge_add(judge, &p.about, PROBLEM, "add that option with weirctl sql update", "%s: %s",
+                  p.who, flow->error);
+    }
     if (flow->has_old_rules) {
         add_old_rules(judge, &p);
     }

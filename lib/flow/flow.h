@@ -21,6 +21,9 @@
 #define FLOW_SQL_ENDED_UNSAVED \
     FLOW_SQL_UNSAVED ", and is lost if its input expires: start it, and stop it again once it runs"
 
+/* The start of an SQL application's error while its owner has not chosen the form of this output. */
+#define FLOW_SQL_STALE "rows that leave its result stay in "
+
 /* The `detail` of WORKER flows that stand for the cluster's own work. Their error is a sentence. */
 #define FLOW_ROLE_ESCROW   "escrow"   /* `name`: a broker */
 #define FLOW_ROLE_RESHARD  "reshard"  /* a stream */

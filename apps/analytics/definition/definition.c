@@ -196,6 +196,7 @@ static void code_body(struct codec *c, void *object)
         code_text(c, "writes", &body->writes);
     }
     OPTIONAL_NUMBER(c, "keeps_standard", body->keeps_standard);
+    OPTIONAL_TEXT(c, "forms", body->forms);
     OPTIONAL_NUMBER(c, "loss_version", body->loss_version);
     OPTIONAL_NUMBER(c, "repeats_version", body->repeats_version);
     OPTIONAL_NUMBER(c, "lossless_ms", body->lossless_ms);

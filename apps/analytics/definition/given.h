@@ -10,5 +10,6 @@ static inline struct plan_given definition_given(const struct definition_body *b
                                .is_stored = true,
                                .is_of_1_2 = !body->reads_keys,
                                .keeps_standard = body->keeps_standard,
+                               .forms = body->forms,
                                .rules = definition_rules(body)};
 }

@@ -7,7 +7,12 @@
 #include "base/crc32c.h"
 #include "base/hash.h"
 #include "base/idmap.h"
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/random.h"
 #include "client/producer/marks.h"
+#include "client/producer/transcode.h"
+#include "lib/kafka_batch/kafka_batch.h"
 #include "lib/sql/task/output.h"
 
 enum {
@@ -50,6 +55,23 @@ struct outputs {
     struct weir_error error; /* under the lock: of the first record that could not be put */
 };
 
+/* Only Kafka's records can have null as their value. Here that is each one without data. */
+static void transcode_tombstones(struct bytes records, bool compresses, struct buf *out)
+{
+    struct kafka_builder builder = {.out = out, .time_ms = clock_unix_ms()};
+    while (records.size > 0) {
+        struct record record;
+        CHECK(record_next(&records, &record) == STATUS_OK);
+        /* Without memory, the task's next life writes the rows again. */
+        CHECK(kafka_builder_add(&builder, record.key,
+                                record.data.size > 0 ? record.data : (struct bytes){0}) == STATUS_OK);
+    }
+    if (compresses) {
+        kafka_builder_compress(&builder);
+    }
+    kafka_builder_finish(&builder);
+}
+
 /* Each OUTPUT has an identity of its own, since several may write one stream; and so has `from`. */
 static bool open_producer(const struct live_options *options, const struct output *output,
                           const struct shard *from, struct weir_producer **out,
@@ -77,9 +99,18 @@ static bool open_producer(const struct live_options *options, const struct outpu
         (void)snprintf(identity, sizeof(identity), "%s%s/%.*s/%s%s", options->identity, suffix,
                        NAME_ARGUMENTS(output->stream->name), output->name, shard);
         how.identity = identity;
+    } else if (output->plan->format.writes_tombstones) { /* producer_transcode() needs one */
+        (void)snprintf(identity, sizeof(identity), "sql-run/%" PRIx64, random_u64());
+        how.identity = identity;
     }
-    return weir_producer_open(options->client, output->name, &how, options->timeout_ms, out,
-                              error) == WEIR_OK;
+    if (weir_producer_open(options->client, output->name, &how, options->timeout_ms, out, error) !=
+        WEIR_OK) {
+        return false;
+    }
+    if (output->plan->format.writes_tombstones) {
+        producer_transcode(*out, transcode_tombstones);
+    }
+    return true;
 }
 
 uint32_t live_output_sum(const struct plan *plan, struct bytes generations, size_t output)
@@ -303,8 +334,12 @@ static void put_rows(struct outputs *outputs, struct output *output, const struc
             !await_keys(outputs, from, records, count)) {
             return;
         }
-        for (size_t i = 0; i < count && outputs->options->identity; i++) {
-            records[i].mark = marks[first + i];
+        for (size_t i = 0; i < count; i++) {
+            if (outputs->options->identity) {
+                records[i].mark = marks[first + i];
+            } else if (output->plan->format.writes_tombstones) {
+                records[i].mark.low = outputs->put + i + 1;
+            }
         }
         for (size_t at = 0; at < count;) {
             size_t taken = 0;

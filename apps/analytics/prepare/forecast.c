@@ -304,9 +304,10 @@ static void warn_of_undeleted_keys(const struct plan_diff *diff, struct forecast
         const struct plan_output *b = &plan->outputs[i / old->output_count];
         const struct op *from = old->streams[a->stream].upsert,
                         *to = plan->streams[b->stream].upsert;
-        if (bytes_equal(a->target, b->target) && plan->streams[b->stream].deletion &&
+        if (bytes_equal(a->target, b->target) &&
+            (plan->streams[b->stream].deletion || !b->states_deletions) &&
             (to ? !diff->after.operators[to->number].other : from != NULL)) {
-            out->leaves_stale_rows |= from != NULL;
+            out->leaves_stale_rows |= from || (!b->states_deletions && old->streams[a->stream].is_updating);
             sql_error_add(
                 &out->warnings, b->target_place, "for an exact table, write to a new stream",
                 "warning: this update deletes none of the keys that were written before it");
@@ -446,7 +447,7 @@ enum weir_status forecast_check(const struct preparation *p, const struct foreca
     if (forecast->leaves_stale_rows && !p->accepts_loss && !p->starts_over) {
         return call_fail(
             error, WEIR_INVALID,
-            "an output with deletions would keep stale rows, because its key changes or its rows become final: write it to a new stream, or confirm with weirctl sql update --accept-loss");
+            "an output with deletions would keep stale rows, because its key changes, its rows become final, or it has had no deletions: write it to a new stream, or confirm with weirctl sql update --accept-loss");
     }
     return WEIR_OK;
 }

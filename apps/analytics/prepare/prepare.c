@@ -111,11 +111,12 @@ static struct plan *plan_stored(const struct definition_body *body)
     return body->sql.size > 0 ? plan_new(body->sql, &given, &(struct sql_errors){0}) : NULL;
 }
 
-struct plan_given definition_next_given(const struct definition_body *old)
+struct plan_given definition_next_given(const struct definition_body *old, struct arena *arena)
 {
     struct plan *before = definition_has_old_rules(old) ? plan_stored(old) : NULL;
     const struct plan_given given = {.keeps_standard = old->keeps_standard ||
-                                                       (before && before->is_select_standard)};
+                                                       (before && before->is_select_standard),
+                                     .forms = before ? plan_forms(before, arena) : old->forms};
     plan_free(before);
     return given;
 }
@@ -230,15 +231,15 @@ static enum weir_status compare_rules(const struct preparation *p, const struct 
 static void set_consents(const struct preparation *p, const struct forecast *forecast,
                          struct definition_body *body)
 {
-    const bool inherits =
-        !p->accepts_loss && !p->rejects_loss && !p->starts_over && !forecast->changes_state;
-    const bool loses =
-        forecast->lost > 0 || (forecast->waits_for_loss && !p->rejects_loss && !inherits);
+    const bool rejects =
+        p->rejects_loss || (!p->accepts_loss && !p->starts_over && forecast->changes_state);
+    const bool inherits = !p->accepts_loss && !rejects && !p->starts_over;
+    const bool loses = forecast->lost > 0 || (forecast->waits_for_loss && !rejects && !inherits);
     body->repeats_version = p->accepts_repeats ? p->version : 0;
     /* After a check that is long ago, a worker checks again. One of 1.1 then waits. */
     const int64_t checked_ms = forecast->trusts_worker ? 1 : p->now_ms;
     body->lossless_ms = inherits                                  ? p->old->lossless_ms
-                        : p->rejects_loss && p->old->sql.size > 0 ? checked_ms
+                        : rejects && p->old->sql.size > 0 ? checked_ms
                                                                   : 0;
     body->lossy_update = p->starts_over ? 0 : loses ? p->version : p->old->lossy_update;
     body->loss_version = p->starts_over ? 0 : loses ? p->version : p->old->loss_version;
@@ -289,9 +290,18 @@ enum weir_status definition_prepare(const struct preparation *p, struct definiti
         body->revision = DEFINITION_REVISION;
         body->reads_keys = true;
         body->keeps_standard = plan->keeps_standard;
+        body->forms = plan_forms(plan, &plan->arena);
     }
     struct plan *before = plan_stored(p->old);
-    status = p->old->sql.size > 0 ? replace_old(p, before, body, out, error) : WEIR_OK;
+    status = plan->arena.failed                    ? call_lacks_memory(error)
+             : bytes_equal(body->sql, p->old->sql) ? WEIR_OK
+                                                   : check_feeds_no_input(p, error);
+    if (status == WEIR_OK) {
+        status = check_tables_are_whole(p, body, p->starts_over ? NULL : before, error);
+    }
+    if (status == WEIR_OK && p->old->sql.size > 0) {
+        status = replace_old(p, before, body, out, error);
+    }
     if (status == WEIR_OK && before && is_newest && definition_has_old_rules(p->old)) {
         status = compare_rules(p, before, out, error);
     }

@@ -14,8 +14,8 @@ struct preparation {
     const struct definition_body *old; /* that it replaces; without SQL, it is none */
     const char *name;
     bool starts_over;
-    bool accepts_loss;
-    bool rejects_loss; /* the caller stores no update that loses state; workers then wait too */
+    bool accepts_loss; /* else the caller stores no update that loses state, and workers wait too */
+    bool rejects_loss; /* also the loss of an earlier update that is still pending */
     bool accepts_repeats;
     uint32_t version; /* that the definition will have */
     int64_t now_ms;   /* the cluster's time */
@@ -59,8 +59,19 @@ struct forecast {
     struct sql_errors warnings; /* of rows that may be repeated */
 };
 
-/* For planning the text that will replace that of `old`, under the newest rules. Pure. */
-struct plan_given definition_next_given(const struct definition_body *old);
+/* For planning the text that will replace that of `old`, under the newest rules. It borrows from `old` and from
+ * the arena, which may fail. Pure. */
+struct plan_given definition_next_given(const struct definition_body *old, struct arena *arena);
+
+/* INVALID: p->plan would begin to hold a table of which rows may have expired, and that is not accepted. `body` says
+ * where it starts. `before`, which may be NULL, is the plan whose tables it takes over. */
+enum weir_status check_tables_are_whole(const struct preparation *p,
+                                        const struct definition_body *body,
+                                        const struct plan *before, struct weir_error *error);
+
+/* INVALID: the plan's rows would reach its own input. With p->client, also by way of other applications, if the
+ * caller may read those. */
+enum weir_status check_feeds_no_input(const struct preparation *p, struct weir_error *error);
 
 /* Completes a body that has its SQL, its tables and where it starts; new texts are in the plan's
  * arena.

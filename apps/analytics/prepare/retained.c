@@ -137,6 +137,60 @@ enum weir_status retention_fetch(const struct preparation *p, const struct plan 
     return WEIR_OK;
 }
 
+/* Whether the plan expects all rows of a table from this input. */
+static bool reads_whole_table(const struct plan_input *input, const struct definition_body *body,
+                              bool begins)
+{
+    if (input->is_table) {
+        return input->start == START_LAST || input->start == START_TRIM_HORIZON;
+    }
+    return begins && input->has_primary_key &&
+           (body->from == DEFINITION_FROM_TRIM_HORIZON ||
+            (body->from == DEFINITION_FROM_TEXT && input->start == START_TRIM_HORIZON));
+}
+
+static bool holds_table(const struct plan *plan, struct bytes source)
+{
+    bool holds = false;
+    for (size_t i = 0; plan && i < plan->input_count; i++) {
+        const struct plan_input *input = &plan->inputs[i];
+        holds |= bytes_equal(input->source, source) && (input->is_table || input->has_primary_key);
+    }
+    return holds;
+}
+
+enum weir_status check_tables_are_whole(const struct preparation *p,
+                                        const struct definition_body *body,
+                                        const struct plan *before, struct weir_error *error)
+{
+    const struct preparation fresh = {
+        .client = p->client, .timeout_ms = p->timeout_ms, .old = body, .now_ms = p->now_ms};
+    for (size_t i = 0; !p->accepts_loss && i < p->plan->input_count; i++) {
+        const struct plan_input *input = &p->plan->inputs[i];
+        struct weir_stream *stream = NULL;
+        struct weir_error doubt = {0};
+        if (!reads_whole_table(input, body, !before) || holds_table(before, input->source)) {
+            continue;
+        }
+        if (call_describe(p->client, input->source, true, p->timeout_ms, &stream, error) != WEIR_OK) {
+            return error->status;
+        }
+        const bool is_whole = find_retained(&fresh, input, stream, &doubt).from_ms == 0;
+        weir_stream_free(stream);
+        if (!is_whole && doubt.status != WEIR_OK) {
+            return call_fail(error, doubt.status, doubt.text);
+        }
+        if (!is_whole) {
+            (void)snprintf(
+                error->text, sizeof(error->text),
+                "old records of %.*s may have expired, so its table would lack their rows: put all rows into it again if it does, and confirm with --accept-loss",
+                NAME_ARGUMENTS(input->source));
+            return error->status = WEIR_INVALID;
+        }
+    }
+    return WEIR_OK;
+}
+
 /* For a rebuild that begins now. A stream that is younger than the application may have replaced another. */
 enum weir_status forecast_input_times(const struct preparation *p, struct input_times *out,
                                       struct weir_error *error)

@@ -3,7 +3,6 @@
 #include "apps/analytics/requests/internal.h"
 #include "apps/analytics/tables/tables.h"
 #include "base/text.h"
-#include "base/trace.h"
 
 enum { MESSAGE_BYTES_MAX = 8192 };
 
@@ -67,18 +66,14 @@ static void prepare(struct request *request, const struct definition_body *old, 
     } else if (definition_prepare(&p, &body, &forecast, &error) != WEIR_OK ||
                forecast_check(&p, &forecast, &error) != WEIR_OK) {
         request_fail(request, &error);
-    } else if (forecast.lost > 0 && !starts_over && value_is(request->in, "loss", "REFUSE")) {
+    } else if (forecast.lost > 0 && !starts_over && !p.accepts_loss) {
         request_reject(
             request, "InvalidArgumentException",
             arena_format(
                 &request->arena,
-                "The state of the %s would be lost, because it has changed and its input has expired in part. Confirm with AllowNonRestoredState.",
+                "The state of the %s would be lost, because it has changed and its input has expired in part. Confirm with AllowNonRestoredState in version 2 of the API, or with weirctl sql update --accept-loss.",
                 forecast.states[0].name));
     } else {
-        if (forecast.lost > 0 && !starts_over) {
-            trace(TRACE_WARNING, "sql", "%s: the update loses the state of the %s of line %u",
-                  p.name, forecast.states[0].name, forecast.states[0].line);
-        }
         write_result(request, body);
     }
 }
@@ -100,8 +95,8 @@ void request_compile(struct request *request)
     /* A start, or a change of the configuration alone, must work during an upgrade too. */
     const bool keeps_text = old.sql.size > 0 && bytes_equal(sql, old.sql);
     const struct plan_given given =
-        keeps_text ? definition_given(&old) : definition_next_given(&old);
-    struct plan *plan = plan_new(sql, &given, &errors);
+        keeps_text ? definition_given(&old) : definition_next_given(&old, &request->arena);
+    struct plan *plan = request->arena.failed ? NULL : plan_new(sql, &given, &errors);
     if (plan != NULL) {
         prepare(request, &old, plan);
     } else {

@@ -9,6 +9,7 @@
 #include "base/derived_stream.h"
 #include "base/minmax.h"
 #include "base/trace.h"
+#include "lib/flow/flow.h"
 #include "lib/sql/operator/stall.h"
 
 enum {
@@ -309,6 +310,21 @@ static void note_ends(struct run *run)
     }
 }
 
+static bool keeps_stale_rows(const struct plan *plan, char out[DEFINITION_TROUBLE_BYTES])
+{
+    for (const struct plan_output *o = plan->outputs; o < plan->outputs + plan->output_count; o++) {
+        if (o->may_keep_stale_rows) {
+            (void)snprintf(out, DEFINITION_TROUBLE_BYTES, FLOW_SQL_STALE "%.*s: %s",
+                           NAME_ARGUMENTS(o->target),
+                           o->form == FORM_ROWS
+                               ? "choose 'deletions' = 'tombstones' or 'rows' in its WITH"
+                               : "choose 'deletions' = 'true' or 'false' in its WITH");
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The task itself advances, so nothing else shows it. A stall keeps its first text, for the log. */
 static void report_stall(struct run *run)
 {
@@ -322,7 +338,7 @@ static void report_stall(struct run *run)
         const char *warning = is_stalled ? "" : repeats_warning(run->runner);
         warning = warning[0] != '\0' ? warning : tally_left_out_warning(run->runner);
         const char *advice = run->snapshot_trouble[0] != '\0' ? run->snapshot_trouble : warning;
-        if (!is_stalled && advice[0] == '\0' && plan_lacks_key(plan, text, sizeof(text))) {
+        if (!is_stalled && advice[0] == '\0' && keeps_stale_rows(plan, text)) {
             advice = text;
         }
         set_trouble(run->runner, is_stalled ? text : advice);

@@ -154,7 +154,11 @@ static int make_body(struct program *program, const struct sql_source *source,
                      const struct definition_body *old, struct draft *draft)
 {
     AUTO(table_files_release) struct table_files tables = {0};
-    const struct plan_given given = definition_next_given(old);
+    AUTO(arena_release) struct arena arena = {0};
+    const struct plan_given given = definition_next_given(old, &arena);
+    if (arena.failed) {
+        return program_fail(program, WEIR_NO_MEMORY, "out of memory");
+    }
     struct plan *plan = draft->plan = sql_plan(source->path, source->code, &given);
     if (!plan) {
         return EXIT_CODE_FAILED;
@@ -166,7 +170,7 @@ static int make_body(struct program *program, const struct sql_source *source,
                                       .name = draft->name,
                                       .is_upgrade = draft->is_upgrade,
                                       .starts_over = program->from != NULL,
-                                      .accepts_loss = program->accept_loss || program->from,
+                                      .accepts_loss = program->accept_loss,
                                       .rejects_loss = !program->accept_loss,
                                       .accepts_repeats = draft->accepts_repeats,
                                       .version = draft->version};
@@ -198,7 +202,7 @@ static int make_body(struct program *program, const struct sql_source *source,
     if (forecast_check(&preparation, &draft->forecast, &error) != WEIR_OK) {
         return program_error(program, &error);
     }
-    return draft->forecast.lost > 0 && !preparation.accepts_loss
+    return draft->forecast.lost > 0 && !preparation.accepts_loss && !preparation.starts_over
                ? forecast_refuse(program, &draft->forecast)
                : write_body(program, source->path, plan, &body, &draft->body);
 }
@@ -437,6 +441,24 @@ int run_sql_stop(struct program *program, const char *const *words)
     return set_paused(program, words[0], true);
 }
 
+/* Before an application starts over with this body. */
+static int check_tables(struct program *program, const struct definition_body *body)
+{
+    const struct plan_given given = definition_given(body);
+    struct preparation p = {.client = program->client,
+                            .timeout_ms = program->timeout_ms,
+                            .plan = plan_new(body->sql, &given, &(struct sql_errors){0}),
+                            .accepts_loss = program->accept_loss};
+    struct weir_error error = {0};
+    int exit_code = read_time(program, &p.now_ms);
+    if (exit_code == EXIT_CODE_OK && p.plan &&
+        check_tables_are_whole(&p, body, NULL, &error) != WEIR_OK) {
+        exit_code = program_error(program, &error);
+    }
+    plan_free(p.plan);
+    return exit_code;
+}
+
 int run_sql_start(struct program *program, const char *const *words)
 {
     AUTO(arena_release) struct arena arena = {0};
@@ -447,6 +469,7 @@ int run_sql_start(struct program *program, const char *const *words)
     if (program->from) {
         exit_code = sql_get_body(program, words[0], &old, &arena, &body);
         exit_code = exit_code == EXIT_CODE_OK ? set_start(program, &body) : exit_code;
+        exit_code = exit_code == EXIT_CODE_OK ? check_tables(program, &body) : exit_code;
         if (exit_code == EXIT_CODE_OK) {
             body.begin++;
             body.handover = (struct handover){0};

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "apps/analytics/prepare/prepare.h"
 #include "apps/cli/common/place.h"
 #include "apps/cli/common/print.h"
 #include "apps/cli/common/signals.h"
@@ -204,7 +205,7 @@ struct running {
     const struct unmatched *late_fields; /* may be NULL */
     size_t late_fields_shown;
     char waiting[DEFINITION_TROUBLE_BYTES]; /* as it was last shown */
-    bool shows_progress, lacks_key, has_gaps;
+    bool shows_progress, has_gaps;
     uint64_t progress_ms; /* clock_steady_ms(): when it is next due */
 };
 
@@ -226,15 +227,6 @@ static void warn_of_waiting(struct running *running)
         (void)fprintf(stderr, "%s: warning: %s\n", running->program->name, text);
     }
     memcpy(running->waiting, text, sizeof(running->waiting));
-}
-
-static void warn_of_missing_key(struct running *running)
-{
-    char text[512];
-    if (!running->lacks_key && plan_lacks_key(running->plan, text, sizeof(text))) {
-        running->lacks_key = true;
-        (void)fprintf(stderr, "%s: warning: %s\n", running->program->name, text);
-    }
 }
 
 /* The fields that SELECT * leaves out, as the readers meet them. NULL: there is no *, or no memory. */
@@ -286,7 +278,6 @@ static bool is_over(void *context)
     table_files_release(running->tables); /* a run has copied their rows before its first round */
     if (clock_steady_ms() >= running->progress_ms) {
         print_progress(running, &running->counts);
-        warn_of_missing_key(running);
         warn_of_waiting(running);
         warn_of_late_fields(running);
         warn_of_gaps(running, &running->counts);
@@ -371,7 +362,6 @@ int sql_run_plan(struct program *program, struct plan *plan, struct table_files 
             live_run(&options, &error) == WEIR_OK ? EXIT_CODE_OK : program_error(program, &error);
         (void)show_flush(running.show);
         print_progress(&running, &running.counts);
-        warn_of_missing_key(&running);
         warn_of_late_fields(&running);
         warn_of_gaps(&running, &running.counts);
         if (exit_code == EXIT_CODE_OK && program->until_now && signals_received() != 0) {
@@ -384,6 +374,29 @@ int sql_run_plan(struct program *program, struct plan *plan, struct table_files 
     }
     show_free(running.show);
     return exit_code;
+}
+
+/* With --until-now, a query does not read what it writes. One that only prints stores no wrong row. */
+static int check_run(struct program *program, struct plan *plan)
+{
+    struct weir_error error = {0};
+    if (!program->until_now &&
+        check_feeds_no_input(&(struct preparation){.plan = plan}, &error) != WEIR_OK) {
+        return program_error(program, &error);
+    }
+    const struct preparation p = {.client = program->client,
+                                  .timeout_ms = program->timeout_ms,
+                                  .plan = plan,
+                                  .now_ms = (int64_t)clock_unix_ms(),
+                                  .accepts_loss = program->accept_loss || plan->output_count == 0};
+    const bool reads_all =
+        program->from ? strcmp(program->from, "trim-horizon") == 0 : program->until_now;
+    const struct definition_body start = {.from = reads_all       ? DEFINITION_FROM_TRIM_HORIZON
+                                                  : program->from ? DEFINITION_FROM_NOW
+                                                                  : DEFINITION_FROM_TEXT};
+    return check_tables_are_whole(&p, &start, NULL, &error) == WEIR_OK
+               ? EXIT_CODE_OK
+               : program_error(program, &error);
 }
 
 int sql_run(struct program *program, const char *path, struct bytes code)
@@ -404,6 +417,7 @@ int sql_run(struct program *program, const char *path, struct bytes code)
     if (args_given(&program->args, "--dry-run", 0) != NULL) {
         plan->output_count = 0;
     }
+    exit_code = exit_code == EXIT_CODE_OK && !only_checks ? check_run(program, plan) : exit_code;
     exit_code = exit_code == EXIT_CODE_OK && !only_checks
                     ? sql_run_plan(program, plan, &tables, SHOW_ALL)
                     : exit_code;

@@ -54,7 +54,8 @@ static bool drops_dialect(const struct controller *c, const Weir__DefinitionCont
     const struct node *old =
         sql_json(definition_body(c, SQL_KIND, in->definition->name, arena, NULL), arena);
     return in->action == WEIR__DEFINITION_CONTROL__ACTION__UPDATE &&
-           sql_number(old, "keeps_standard", arena) > sql_number(body, "keeps_standard", arena) &&
+           (sql_number(old, "keeps_standard", arena) > sql_number(body, "keeps_standard", arena) ||
+            sql_member(old, "forms").size > sql_member(body, "forms").size) &&
            bytes_equal(sql_member(old, "sql"), sql_member(body, "sql"));
 }
 
@@ -72,7 +73,7 @@ enum status sql_rules_check(struct controller *c, enum rpc_role caller,
     }
     if (is_newest && drops_dialect(c, in, body, &arena)) {
         return error_set(error, STATUS_UNSUPPORTED,
-                         "this would change the application's dialect: use the weirctl of 2.0");
+                         "this would change the application's dialect or the form of its outputs: use the weirctl of 2.0");
     }
     if (is_newest && !command_version_is_known(c, COMMAND_VERSION_9)) {
         return error_set(

@@ -238,24 +238,16 @@ static void mark_key_column(struct plan *plan, const struct visible *column)
     for (size_t i = 0; i < plan->input_count; i++) {
         struct plan_stream *stream = &plan->streams[plan->inputs[i].stream];
         for (size_t k = 0; k < stream->count; k++) {
-            stream->columns[k].is_key |= stream->columns[k].name.data == column->name.data;
+            if (stream->columns[k].name.data != column->name.data) {
+                continue;
+            }
+            stream->columns[k].is_key = true;
+            plan->lacks_correction |= plan->rules < SQL_RULES_9 && !stream->columns[k].not_null;
+            if (plan->rules >= SQL_RULES_9 && plan->inputs[i].reader) {
+                record_reader_require_key(plan->inputs[i].reader, plan->inputs[i].source);
+            }
         }
     }
-}
-
-bool plan_lacks_key(const struct plan *plan, char *out, size_t size)
-{
-    for (size_t i = 0; i < plan->input_count; i++) {
-        const struct record_column *column = record_missing_key(plan->inputs[i].reader);
-        if (column && !column->not_null) { /* else each record is an error */
-            (void)snprintf(
-                out, size,
-                "no record of %.*s has had the field \"%.*s\" of its PRIMARY KEY, so rows replace each other and match no join",
-                NAME_ARGUMENTS(plan->inputs[i].source), NAME_ARGUMENTS(column->name));
-            return true;
-        }
-    }
-    return false;
 }
 
 bool plan_reads_keys(const struct plan *plan)

@@ -130,8 +130,16 @@ static bool take_key_delimiter(struct connector *c, const struct table_option *o
 
 static bool take_deletions(struct connector *c, const struct table_option *option)
 {
-    c->table->deletions = is_among(option->value, " true ") ? DELETIONS_WRITTEN : DELETIONS_OMITTED;
-    return c->planner->plan->rules >= SQL_RULES_2 && is_among(option->value, " true false ");
+    struct statement *table = c->table;
+    const enum sql_rules rules = c->planner->plan->rules;
+    table->states_deletions = true;
+    table->deletions = is_among(option->value, " false ") ? DELETIONS_OMITTED : DELETIONS_WRITTEN;
+    table->form = is_among(option->value, " rows ")         ? FORM_ROWS
+                  : is_among(option->value, " tombstones ") ? FORM_TOMBSTONES
+                                                            : FORM_OPEN;
+    return table->form != FORM_OPEN
+               ? rules >= SQL_RULES_9
+               : rules >= SQL_RULES_2 && is_among(option->value, " true false ");
 }
 
 static bool take_false(struct connector *c, const struct table_option *option)
@@ -175,7 +183,7 @@ static const struct {
      "write '2026-03-01T10:00:00Z', or seconds since 1970"},
     {" json.timestamp-format.standard ", take_time_standard, "use 'SQL' or 'ISO-8601'"},
     {" json.fail-on-missing-field ", take_false, "declare the columns NOT NULL"},
-    {" deletions ", take_deletions, "write 'true' or 'false'"},
+    {" deletions ", take_deletions, "write 'true', 'false', 'rows' or 'tombstones'"},
     {" sink.partitioner ", take_partitioner, "use 'random' or 'fixed', or PARTITIONED BY (k)"},
     {" sink.partitioner-field-delimiter ", take_key_delimiter, NULL},
     {" scan.watermark.idle-timeout ", take_idle, "write '1 min'"},

@@ -1,5 +1,6 @@
-/* Outputs with a key: WITH ('deletions' = 'true'), and the warning where rows would stay without it. */
+/* Outputs with a key, which delete the rows that leave their query's result. */
 #include "base/crc32c.h"
+#include "base/split.h"
 #include "lib/sql/operator/lineage.h"
 #include "lib/sql/operator/upsert.h"
 #include "lib/sql/plan/internal.h"
@@ -34,9 +35,16 @@ static void check_deleting_table(struct planner *planner, const struct statement
         plan_error(planner, table->name_place,
                    "INSERT INTO a table with PRIMARY KEY (k) NOT ENFORCED",
                    "an output with deletions needs a key of 1 to %d columns", GROUP_KEYS_MAX);
-    } else if (table->format.kind != RECORD_JSON) {
+    } else if (table->format.kind != RECORD_JSON &&
+               (!table->format.writes_tombstones ||
+                (table->format.omits_key && stream->count < stream->key_count + 2))) {
+        /* In CSV, a single NULL would be as empty as a tombstone. */
         plan_error(planner, table->name_place, "write 'format' = 'json'",
                    "only JSON can carry deletions");
+    } else if (table->format.writes_tombstones && partition && table->partition.count > 0 &&
+               table->partition.count != stream->key_count) {
+        plan_error(planner, table->name_place, "make that key the whole PRIMARY KEY",
+                   "a tombstone has only the record's key, which does not name its row");
     } else if (!keeps_order) {
         plan_error(planner, table->name_place, "partition it only by columns of its key",
                    "the changes of a key would go to different shards, and lose their order");
@@ -50,8 +58,7 @@ static void check_deleting_table(struct planner *planner, const struct statement
     }
 }
 
-/* CREATE TABLE … AS SELECT has the key of its query, if all of that is selected. */
-static void take_query_key(struct planner *planner, const struct relation *rows,
+void stream_take_query_key(struct planner *planner, const struct relation *rows,
                            struct plan_stream *stream)
 {
     stream->key = plan_take(planner, (rows->key_count + 1) * sizeof(size_t));
@@ -75,7 +82,7 @@ bool stream_allow_deletions(struct planner *planner, const struct statement *tab
     stream->key = places_of(planner, stream, &table->names);
     stream->key_count = table->names.count;
     if (rows && stream->key_count == 0) {
-        take_query_key(planner, rows, stream);
+        stream_take_query_key(planner, rows, stream);
     }
     size_t flag = COLUMN_FIRST + stream->count;
     struct type *types = plan_take(planner, (flag + 1) * sizeof(*types));
@@ -169,21 +176,82 @@ void connect_upserts(struct planner *planner)
     }
 }
 
-/* A column called DELETED_FIELD carries the deletions that the query computes itself. */
-void warn_of_stale_rows(struct planner *planner, const struct statement *output,
-                        const struct plan_stream *stream)
+/* ---- which outputs have deletions, and in which form ---- */
+
+static enum deletion_form stored_form(const struct planner *planner, struct bytes target)
 {
-    bool warns = stream->loses_rows && output->deletions == DELETIONS_UNSPECIFIED &&
-                 stream->is_standard &&
-                 (keyed_table_find(planner, output->name) ||
-                  (stream->has_key && statement_find(planner, STATEMENT_VIEW, output->name)));
+    for (struct bytes rest = planner->given ? planner->given->forms : bytes_of("", 0);
+         rest.size > 0;) {
+        const struct bytes entry = bytes_split(&rest, ',');
+        if (entry.size > 0 && bytes_equal(bytes_of(entry.data + 1, entry.size - 1), target)) {
+            return (enum deletion_form)entry.data[0];
+        }
+    }
+    return FORM_OPEN;
+}
+
+void choose_deletions(struct planner *planner, struct statement *table)
+{
+    const enum deletion_form stored = stored_form(planner, table->target);
+    for (size_t i = 0; i < planner->attempt->deleting_count; i++) {
+        if (planner->attempt->deleting[i].offset == table->name_place.offset) {
+            table->deletions = DELETIONS_WRITTEN;
+        }
+    }
+    if (table->deletions != DELETIONS_WRITTEN) {
+        table->form = table->states_deletions ? FORM_OPEN : stored;
+    } else if (table->form == FORM_OPEN) {
+        table->form = stored == FORM_ROWS || stored == FORM_TOMBSTONES  ? stored
+                      : table->is_topic && planner->plan->rules >= SQL_RULES_9 ? FORM_TOMBSTONES
+                                                                        : FORM_ROWS;
+    }
+    table->format.writes_tombstones =
+        table->deletions == DELETIONS_WRITTEN && table->form == FORM_TOMBSTONES;
+}
+
+/* A column called DELETED_FIELD carries the deletions that the query computes itself. */
+static bool is_keyed_result(const struct planner *planner, const struct statement *s,
+                            const struct plan_stream *stream)
+{
+    bool is = s->format.has_options && stream->is_standard &&
+              (keyed_table_find(planner, s->name) || stream->key_count > 0);
     for (size_t i = 0; i < stream->count; i++) {
-        warns &= !bytes_equal(stream->columns[i].name, bytes_of_string(DELETED_FIELD));
+        is &= !bytes_equal(stream->columns[i].name, bytes_of_string(DELETED_FIELD));
     }
-    if (warns) {
-        plan_warn(planner->plan, output->name_place,
-                  "add WITH ('deletions' = 'true') to delete it, or 'false' to keep it",
-                  "a row that leaves the query's result stays in \"%.*s\"",
-                  NAME_ARGUMENTS(output->name));
+    return is;
+}
+
+void settle_deletions(struct planner *planner, const struct statement *s,
+                      struct plan_output *output)
+{
+    const struct plan_stream *stream = &planner->plan->streams[output->stream];
+    struct plan_attempt *attempt = planner->attempt;
+    output->states_deletions = s->states_deletions;
+    output->form = stream->deletion ? s->form : FORM_OPEN;
+    if (s->states_deletions || !is_keyed_result(planner, s, stream)) {
+        return;
     }
+    const bool is_old = planner->plan->rules < SQL_RULES_9;
+    if (stream->deletion) { /* Kafka's consumers take a row with DELETED_FIELD for a row */
+        output->may_keep_stale_rows =
+            !is_old && stream->loses_rows && s->is_topic && s->form == FORM_ROWS;
+    } else if (is_old || s->form == FORM_NONE) {
+        output->form = FORM_NONE;
+        output->may_keep_stale_rows = !is_old && stream->loses_rows;
+    } else if ((stream->loses_rows || s->form != FORM_OPEN) &&
+               attempt->deleting_count < PLAN_INPUTS_MAX) {
+        attempt->deleting[attempt->deleting_count++] = s->name_place;
+    }
+}
+
+struct bytes plan_forms(const struct plan *plan, struct arena *arena)
+{
+    struct bytes forms = bytes_of("", 0);
+    for (const struct plan_output *o = plan->outputs; o < plan->outputs + plan->output_count; o++) {
+        if (o->form != FORM_OPEN) {
+            forms = arena_format(arena, "%.*s%c%.*s,", (int)forms.size, (const char *)forms.data,
+                                 (int)o->form, (int)o->target.size, (const char *)o->target.data);
+        }
+    }
+    return forms;
 }

@@ -145,6 +145,8 @@ struct plan_attempt {
     bool counts_seconds;      /* with `has_days`: script.counts_seconds */
     bool adds_days;           /* it has a date plus a number */
     bool is_aborted;          /* by a budget or the cluster, so the text may be valid */
+    struct place deleting[PLAN_INPUTS_MAX]; /* the names of outputs that get deletions by default */
+    size_t deleting_count;
 };
 
 struct planner {
@@ -420,13 +422,18 @@ const struct statement *deleting_table_find(const struct planner *planner, struc
 /* Gives the table's stream its key and its column `deletion`. `rows`: of a view's query, else NULL. */
 bool stream_allow_deletions(struct planner *planner, const struct statement *table,
                             const struct relation *rows, struct plan_stream *stream);
+/* CREATE TABLE … AS SELECT has the key of its query, if all of that is selected. */
+void stream_take_query_key(struct planner *planner, const struct relation *rows,
+ struct plan_stream *stream);
 bool stream_has_key_column(const struct plan_stream *stream, size_t place);
 /* Connects a query's result to its stream, with or without deletions. */
 bool relation_write(struct planner *planner, struct relation *rows, struct plan_stream *stream);
 /* Once all operators exist. */
 void connect_upserts(struct planner *planner);
-void warn_of_stale_rows(struct planner *planner, const struct statement *output,
-                        const struct plan_stream *stream);
+/* Once the table's options are read: sets its `deletions` and `form`. */
+void choose_deletions(struct planner *planner, struct statement *table);
+/* Once the queries are planned: sets the output's form, or asks for another attempt with deletions. */
+void settle_deletions(struct planner *planner, const struct statement *s, struct plan_output *output);
 
 /* ---- queries ---- */
 

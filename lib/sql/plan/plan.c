@@ -259,6 +259,7 @@ static void add_input(struct planner *planner, const struct statement *given, bo
                             .format = s->format,
                             .start = s->start,
                             .start_ms = s->start_ms,
+                            .has_primary_key = s->has_primary_key,
                             .is_discovered = is_found,
                             .reader = reader};
     input_declare(planner, s);
@@ -381,7 +382,6 @@ static void add_output(struct planner *planner, const struct statement *s)
                 NAME_ARGUMENTS(column->name));
         }
     }
-    warn_of_stale_rows(planner, s, stream);
     if (stream->deletion && s->deletions != DELETIONS_WRITTEN) {
         plan_error(planner, s->name_place, "declare a second table, and insert into both",
                    "a table with deletions has only its own output");
@@ -395,6 +395,7 @@ static void add_output(struct planner *planner, const struct statement *s)
         .format = s->format,
         .key = has_query_key ? stream->key : places_of(planner, stream, &s->names),
         .key_count = has_query_key ? stream->key_count : s->names.count};
+    settle_deletions(planner, s, &plan->outputs[plan->output_count]);
     output_add_writers(planner, s, stream, &plan->outputs[plan->output_count]);
     stream->outputs = &plan->outputs[plan->output_count++];
 }
@@ -559,7 +560,20 @@ struct plan *plan_new(struct bytes code, const struct plan_given *given, struct 
     if (given && given->rules != 0 && given->rules < SQL_RULES_9) {
         return plan_under_old_rules(code, given, errors);
     }
-    return plan_try(&(struct plan_attempt){.rules = SQL_RULES_NEWEST}, code, given, errors);
+    /* Only a plan shows whether rows can leave an output, whose query must then retract them. */
+    struct plan_attempt attempt = {.rules = SQL_RULES_NEWEST};
+    struct plan *plan = NULL;
+    size_t known;
+    do {
+        known = attempt.deleting_count;
+        plan_free(plan);
+        plan = plan_try(&attempt, code, given, errors);
+    } while (plan && attempt.deleting_count > known);
+    for (size_t i = 0; !plan && errors->count > 0 && i < known; i++) {
+        sql_error_add(errors, attempt.deleting[i], "to keep them, add 'deletions' = 'false'",
+                      "this output must delete the rows that leave its query's result");
+    }
+    return plan;
 }
 
 void plan_free(struct plan *plan)

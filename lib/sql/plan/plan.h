@@ -34,10 +34,10 @@ struct plan_stream {
         bool is_written, may_change;
     } * inserted; /* what queries insert into its `count` columns; NULL: none does */
     const struct plan_output *outputs;
+    size_t *key; /* places among the columns; of an updating view, or an output with deletions */
+    size_t key_count;
     /* Of an output with deletions: */
     size_t deletion; /* a further column, true where a key's row is deleted; 0: it has none */
-    size_t *key;     /* places among the columns */
-    size_t key_count;
     bool *reads_time;     /* of all `width` columns: some query computes it from ROWTIME */
     bool *has_event_time; /* likewise: some query copies an input's event time into it */
     struct op *upsert;    /* NULL: no query retracts rows */
@@ -57,6 +57,7 @@ struct plan_input {
     enum start start;
     int64_t start_ms;   /* of START_AT_TIME */
     bool is_table;      /* only joins read it, as a table: they need all that it retains */
+    bool has_primary_key;
     bool is_discovered; /* its columns come from a sample */
     struct record_reader *reader;
 };
@@ -71,6 +72,9 @@ struct plan_output {
     struct record_format format;
     size_t *key; /* places among the stream's columns */
     size_t key_count;
+    enum deletion_form form; /* that its readers rely on; FORM_OPEN: none so far */
+    bool states_deletions;   /* its text has the option 'deletions' */
+    bool may_keep_stale_rows; /* in its stored form, which its text does not confirm */
 };
 
 struct plan_table {
@@ -147,6 +151,9 @@ struct plan_given {
     bool is_of_1_2;
     /* A SELECT without STREAM is standard also beside CREATE INPUT, as the application's first was. */
     bool keeps_standard;
+    /* How the application's outputs have written deletions so far, as plan_forms() gives it. They keep that form
+     * unless the text chooses another. Borrowed. */
+    struct bytes forms;
     enum sql_rules rules; /* of a stored text; 0: the newest */
 };
 
@@ -154,9 +161,9 @@ struct plan_given {
 struct plan *plan_new(struct bytes code, const struct plan_given *given, struct sql_errors *errors);
 void plan_free(struct plan *plan); /* NULL is fine */
 
-/* While it runs: whether the records that were read lack a column of a PRIMARY KEY. Only then it writes
- * a warning to `out`. */
-bool plan_lacks_key(const struct plan *plan, char *out, size_t size);
+/* For plan_given.forms of the application's next text, in the arena: a letter of enum deletion_form and a
+ * stream for each output that has a form, as in "nfeed,tcustomers,". */
+struct bytes plan_forms(const struct plan *plan, struct arena *arena);
 
 /* Whether it reads the keys of tombstones with lib/record/key.h. A new plan does if it has such an input. */
 bool plan_reads_keys(const struct plan *plan);

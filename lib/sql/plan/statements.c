@@ -313,6 +313,9 @@ static size_t add_result(struct planner *planner, const struct statement *s, str
             }
         }
     }
+    if (rows.is_updating && !planner->writes_deletions) {
+        stream_take_query_key(planner, &rows, stream);
+    }
     if (stream->columns && plan_add(planner, stream->op, false) &&
         (!planner->writes_deletions || stream_allow_deletions(planner, s, &rows, stream)) &&
         relation_write(planner, &rows, stream)) {

@@ -16,6 +16,13 @@ static bool is_ksqldb_table(const struct connector *c)
     return is;
 }
 
+static bool declares_topic(const struct connector *c)
+{
+    return !c->is_file && !c->is_internal &&
+           (c->is_kafka || c->names_topic || c->has_registry_format || c->key_format ||
+            c->omits_key || is_ksqldb_table(c));
+}
+
 static struct definition *find_column(const struct connector *c, struct bytes name)
 {
     struct definition *d = c->table->columns;
@@ -335,8 +342,7 @@ void topic_declare_input(const struct connector *c, bool is_read)
     struct plan *plan = c->planner->plan;
     struct record_format *format = &c->table->format;
     bool is_stream = !c->is_file && !c->is_internal;
-    bool is_topic = is_stream && (c->is_kafka || c->names_topic || c->has_registry_format ||
-                                  c->key_format || c->omits_key || is_ksqldb_table(c));
+    bool is_topic = declares_topic(c);
     bool is_known = topics_are_known(c->planner);
     plan->topic_input = is_topic && is_read ? c->table->name_place : plan->topic_input;
     if (!is_stream && c->has_registry_format) {
@@ -450,7 +456,11 @@ void output_add_writers(struct planner *planner, const struct statement *s,
                         const struct plan_stream *stream, struct plan_output *output)
 {
     struct arena *arena = &planner->plan->arena;
-    struct record_format format = s->format;
+    if (s->format.writes_tombstones && s->format.key_format == KEY_FORMAT_UNSTATED) {
+        /* The key alone must name the row, so it is neither cut nor joined from several columns. */
+        output->format.key_format = output->key_count > 1 ? KEY_FORMAT_JSON : KEY_FORMAT_RAW;
+    }
+    struct record_format format = output->format;
     size_t size = (stream->count + 1) * sizeof(struct record_column);
     struct record_column *value = plan_take(planner, size), *key = plan_take(planner, size);
     if (!value || !key || !output->key) {
@@ -491,8 +501,7 @@ void topic_declare_output(const struct connector *c)
     warn_of_inherited_format(c);
     if (c->is_upsert && c->table->deletions == DELETIONS_UNSPECIFIED) {
         c->table->deletions = DELETIONS_WRITTEN;
-        plan_warn(c->planner->plan, c->table->name_place, "add 'deletions' = 'true'",
-                  "a deletion is written as a row with \"" DELETED_FIELD
-                  "\": true, not as a tombstone");
     }
+    c->table->is_topic = declares_topic(c);
+    choose_deletions(c->planner, c->table);
 }

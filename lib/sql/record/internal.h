@@ -46,6 +46,8 @@ struct record_reader {
     size_t unfolded_count;
     bool has_list, has_not_null, is_lenient, is_table;
     bool keeps_text_keys, refuses_placeholders;
+    struct bytes keyed_stream;   /* of record_reader_require_key(); no `data`: it was not called */
+    uint64_t earlier_objects;    /* `objects` before the present record */
     bool is_strict;              /* READING_STRICT */
     struct layouts *layouts;     /* of JSON */
     uint64_t objects;            /* read so far */

@@ -574,10 +574,12 @@ static size_t take_record(struct record_reader *reader, struct bytes record,
 
 void json_record(struct record_reader *reader, struct bytes record, const struct record_sink *sink)
 {
+    reader->earlier_objects = UINT64_MAX; /* a layout does not note which members it has met */
     if (layouts_read(reader, record, sink)) {
         sink->row(sink->context);
         return;
     }
+    reader->earlier_objects = reader->objects;
     struct bytes again = record;
     size_t given = take_record(reader, record, sink, reader->is_strict ? NULL : &again, 0);
     if (again.data != record.data) {

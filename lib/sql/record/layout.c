@@ -204,6 +204,17 @@ static bool follow_steps(struct record_reader *reader, struct bytes record,
     return false;
 }
 
+/* With other parts, the row is checked later, and that needs the members that it had. */
+static bool lacks_key(const struct record_reader *reader, const struct record_sink *sink)
+{
+    bool lacks = false;
+    for (size_t i = 0; reader->keyed_stream.data && i < reader->count; i++) {
+        lacks |= reader->columns[i].is_key &&
+                 sink->batch->columns[sink->first + i].nulls[sink->batch->count];
+    }
+    return lacks;
+}
+
 bool layouts_read(struct record_reader *reader, struct bytes record, const struct record_sink *sink)
 {
     struct layouts *layouts = reader->layouts;
@@ -214,7 +225,8 @@ bool layouts_read(struct record_reader *reader, struct bytes record, const struc
     if (layouts->count > 0 && follow_steps(reader, record, sink)) {
         struct record_error ignored;
         layouts->debt -= layouts->debt > 0;
-        return !reader->has_not_null || nulls_are_allowed(reader, sink, &ignored);
+        return reader->has_not_null ? nulls_are_allowed(reader, sink, &ignored)
+                                    : !lacks_key(reader, sink);
     }
     layouts->debt += MISS_COST;
     if (layouts->debt > DEBT_MAX) { /* it starts afresh, since the producers may have changed */

@@ -136,18 +136,46 @@ bool row_deletes(const struct record_reader *reader, const struct record_sink *s
     return false;
 }
 
+void record_reader_require_key(struct record_reader *reader, struct bytes stream)
+{
+    reader->keyed_stream = stream;
+    reader->has_not_null |= !reader->format.has_parts;
+}
+
+/* For a key column that is NULL: whether it is meant so, as in the groups that SQL's own outputs write. Their
+ * partition key says that of a single column, and of several the record has the field with null. */
+static bool has_null_as_key(const struct record_reader *reader, size_t column,
+                            const struct record_sink *sink)
+{
+    size_t keys = 0, values = 0;
+    for (size_t i = 0; i < reader->total; i++) {
+        keys += reader->columns[i].is_key;
+        values += reader->columns[i].is_key &&
+                  !sink->batch->columns[sink->first + i].nulls[sink->batch->count];
+    }
+    if (keys == 1 && reader->format.key_format != KEY_FORMAT_JSON) {
+        return bytes_equal(sink->key, bytes_of_string(NULL_PARTITION_KEY)) ||
+               bytes_equal(sink->key, reader->keyed_stream);
+    }
+    const struct member *m = reader->root.members;
+    while (m && m->column != column) {
+        m = m->next;
+    }
+    return m ? m->object > reader->earlier_objects : values > 0;
+}
+
 bool null_is_allowed(const struct record_reader *reader, size_t column,
                      const struct record_sink *sink, struct record_error *error)
 {
-    if (!reader->columns[column].not_null ||
+    const struct record_column *own = &reader->columns[column];
+    if (!(own->not_null || (own->is_key && reader->keyed_stream.data)) ||
         !sink->batch->columns[sink->first + column].nulls[sink->batch->count] ||
-        row_deletes(reader, sink)) {
+        row_deletes(reader, sink) || (!own->not_null && has_null_as_key(reader, column, sink))) {
         return true;
     }
     error->name = "COERCION";
-    (void)snprintf(error->text, sizeof(error->text),
-                   "column \"%.*s\" is NOT NULL, but has no value",
-                   NAME_ARGUMENTS(reader->columns[column].name));
+    (void)snprintf(error->text, sizeof(error->text), "column \"%.*s\" is %s, but has no value",
+                   NAME_ARGUMENTS(own->name), own->not_null ? "NOT NULL" : "in the PRIMARY KEY");
     return false;
 }
 
@@ -238,22 +266,6 @@ const struct member *json_find_member(const struct member *members, struct bytes
         memcpy(member->quoted + 1, name.data, name.size);
     }
     return member;
-}
-
-const struct record_column *record_missing_key(const struct record_reader *reader)
-{
-    const struct record_column *missing = NULL;
-    bool has_rows = false;
-    for (const struct member *m = reader->root.members; m; m = m->next) {
-        bool is_tracked = m->quoted != NULL; /* no other name differs only in case */
-        if (m->object != 0) {
-            has_rows |= !is_same_in_any_case(m->name, bytes_of_string(DELETED_FIELD));
-        } else if (is_tracked && m->column != SIZE_MAX && reader->columns[m->column].is_key &&
-                   !reader->columns[m->column].is_in_key) {
-            missing = &reader->columns[m->column];
-        }
-    }
-    return has_rows ? missing : NULL;
 }
 
 /* ---- paths ---- */

@@ -12,6 +12,10 @@ enum column_reading {
     READING_STANDARD, /* lib/record's */
 };
 
+/* The partition key for a NULL key of one column, in an output with deletions. Inputs read it as NULL,
+ * since a deletion without a key deletes the row that its partition key names. */
+#define NULL_PARTITION_KEY "__weir_null_key__"
+
 struct record_column {
     struct bytes name;
     struct type type;
@@ -124,9 +128,8 @@ struct record_sink {
 /* Text of the rows is borrowed from `record`. */
 void record_read(struct record_reader *reader, struct bytes record, const struct record_sink *sink);
 
-/* A column with `is_key` whose top-level field no JSON record so far has had, not even as null, although
- * some had other columns. NULL: there is none. */
-const struct record_column *record_missing_key(const struct record_reader *reader);
+/* From now on, a row that lacks a column with `is_key` is an error. `stream`, which it reads, is borrowed. */
+void record_reader_require_key(struct record_reader *reader, struct bytes stream);
 
 /* One scalar, as READING_STANDARD has it. `text` is a string's content if `is_quoted`, else JSON. */
 bool record_means_null(struct type type, struct bytes text);

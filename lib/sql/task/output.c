@@ -70,8 +70,11 @@ size_t output_write(const struct plan *plan, const struct plan_output *output,
     struct key key = {0};
     const struct plan_stream *stream = &plan->streams[output->stream];
     bool is_deletion = row_is_deletion(stream, rows, row);
-    (is_deletion ? record_write_deletion : record_write)(output->writer, rows, row, COLUMN_FIRST,
-                                                         out);
+    if (!is_deletion) {
+        record_write(output->writer, rows, row, COLUMN_FIRST, out);
+    } else if (!output->format.writes_tombstones) {
+        record_write_deletion(output->writer, rows, row, COLUMN_FIRST, out);
+    }
     if (output->format.key_format != KEY_FORMAT_UNSTATED) {
         return write_stated_key(stream, output, rows, row, out);
     }

@@ -3,12 +3,8 @@
 
 #include "lib/sql/plan/plan.h"
 
-/* The partition key for a NULL key of one column, in an output with deletions. Inputs read it as NULL,
- * since a deletion without a key deletes the row that its partition key names. */
-#define NULL_PARTITION_KEY "__weir_null_key__"
-
 /* Appends the record's data to `out`, and then its partition key, which is valid. Returns the size of
- * the key. Sets out->failed if memory is short. */
+ * the key. A tombstone has no data. Sets out->failed if memory is short. */
 size_t output_write(const struct plan *plan, const struct plan_output *output,
                     const struct batch *rows, size_t row, struct json *out);
 

@@ -303,6 +303,7 @@ struct record_format {
     enum key_format key_format;
     /* Of an output: */
     bool has_iso_times;
+    bool writes_tombstones;  /* a deletion is a record without a value */
     bool omits_key;          /* the columns of the key are not in the value */
     struct bytes key_prefix; /* the names of the key's fields are those of the columns without it */
     bool has_raw_bytes;      /* in CSV, as under SQL_RULES_1; no reader takes them */
@@ -341,6 +342,8 @@ enum dialect { DIALECT_EITHER, DIALECT_KINESIS, DIALECT_STANDARD };
 enum start { START_LAST, START_NOW, START_TRIM_HORIZON, START_AT_TIME };
 enum input_order { ORDER_UNSAID, ORDER_BY_SHARD, ORDER_IN_ORDER };
 enum deletions { DELETIONS_UNSPECIFIED, DELETIONS_WRITTEN, DELETIONS_OMITTED };
+/* How an output writes a deletion. The letters are stored: see plan_given.forms. */
+enum deletion_form { FORM_OPEN = 0, FORM_NONE = 'n', FORM_ROWS = 'r', FORM_TOMBSTONES = 't' };
 
 struct statement {
     struct statement *next;
@@ -360,6 +363,9 @@ struct statement {
     bool has_primary_key;       /* `names` are that of a table whose rows are in a stream */
     struct nodes partition;     /* PARTITIONED BY */
     enum deletions deletions;
+    enum deletion_form form; /* as the text or the stored output has it; FORM_OPEN: neither does */
+    bool is_topic;           /* of an output: it is declared for Kafka */
+    bool states_deletions;   /* it has the option */
     bool declares_deletion; /* one of its own columns is DELETED_FIELD */
     struct select *select;
     struct record_format format;

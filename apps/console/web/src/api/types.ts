@@ -220,10 +220,10 @@ export interface Routes {
   "GET /sql/apps": { path: Record<never, never>; params: Record<never, never>; reply: Envelope & SqlApps };
   "GET /sql/apps/:name/text": { path: { name: string }; params: Record<never, never>; reply: Envelope & SqlText };
   "GET /sql/apps/:name": { path: { name: string }; params: Record<never, never>; reply: Envelope & SqlApp };
-  "POST /sql/apps": { path: Record<never, never>; params: { name: string; sql: string; from?: string }; reply: Envelope & Done };
+  "POST /sql/apps": { path: Record<never, never>; params: { name: string; sql: string; from?: string; accept_loss?: boolean }; reply: Envelope & Done };
   "PUT /sql/apps/:name": { path: { name: string }; params: { sql: string; from?: string; accept_loss?: boolean; accept_repeats?: boolean }; reply: Envelope & Done };
   "POST /sql/apps/:name/stop": { path: { name: string }; params: Record<never, never>; reply: Envelope & Done };
-  "POST /sql/apps/:name/start": { path: { name: string }; params: { from?: string }; reply: Envelope & Done };
+  "POST /sql/apps/:name/start": { path: { name: string }; params: { from?: string; accept_loss?: boolean }; reply: Envelope & Done };
   "DELETE /sql/apps/:name": { path: { name: string }; params: Record<never, never>; reply: Envelope & Done };
   "GET /rejected": { path: Record<never, never>; params: { delivery?: string; sql?: string; stream?: string; queue?: string; where?: string; match?: string; key?: string; code?: string; id?: string; count: number }; reply: Envelope & { items: Rejected[]; total: number } };
   "POST /rejected/retry": { path: Record<never, never>; params: { delivery?: string; sql?: string; stream?: string; queue?: string; where?: string; match?: string; key?: string; code?: string; id?: string; no_wait?: boolean }; reply: Envelope & Done };

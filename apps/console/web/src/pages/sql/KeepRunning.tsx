@@ -8,7 +8,7 @@ import { Field } from "@/ui/Field";
 import { dialectOf, missingInputs, withOutput } from "./application";
 import { original } from "./draft";
 
-const BLANK = { name: "", inputs: "", output: "", from: "", dialect: "" };
+const BLANK = { name: "", inputs: "", output: "", from: "", dialect: "", loss: "refuse" };
 
 export function KeepRunning({ sql }: { sql: string }) {
   const clock = useClock();
@@ -19,10 +19,11 @@ export function KeepRunning({ sql }: { sql: string }) {
       route="POST /sql/apps"
       initial={BLANK}
       load={async () => ({ ...BLANK, inputs: await missingInputs(sql), dialect: await dialectOf(sql) })}
-      args={({ name, inputs, output, from, dialect }) => ({
+      args={({ name, inputs, output, from, dialect, loss }) => ({
         name,
         sql: inputs + (withOutput(sql, output, dialect) ?? sql),
         from: clock.absolute(from),
+        accept_loss: loss === "accept",
       })}
       check={() => (sql.trim() ? undefined : "Write a query first.")}
       onDone={({ name }) => navigate(pageOf("sql", name))}
@@ -43,6 +44,13 @@ export function KeepRunning({ sql }: { sql: string }) {
             />
           )}
           <Field label="Start at" placeholder="latest" hint={POSITION_HINT} {...bind("from")} />
+          {/\b(primary\s+key|join)\b/i.test(sql) && (
+            <Field
+              label="If old rows of a table have expired"
+              options={{ refuse: "Do not create", accept: "Start without them" }}
+              {...bind("loss")}
+            />
+          )}
         </>
       )}
     </Action>
