@@ -222,22 +222,13 @@ def test_a_reader_sees_the_deletion_of_a_null_key(stream, rig, kind):
         SELECT t.n FROM {stream.name} a JOIN $s FOR SYSTEM_TIME AS OF PROCTIME() AS t ON a.g = t.g""")[1]
 
 
-def test_a_key_that_the_records_lack_gets_a_warning(stream, rig):
-    run, warning = stream.cluster.run, "of its PRIMARY KEY"
-    table = f"CREATE TABLE {stream.name} (id INT, other INT, nothing INT, PRIMARY KEY (%s) NOT ENFORCED);"
-    stream.put_records('{"id":1,"nothing":null}', '{"id":2,"nothing":null}')
-    for key in "id", "nothing", "other", "id, other":
-        rows, said = stream.sql(table % key + "SELECT id FROM $s")
-        assert rows == [(1,), (2,)] and said.count(warning) == ("other" in key)
-
-    def warnings():
-        return [warning in run("weirctl", *words, check=False).stdout for words in (("sql", "describe", "keyless"), ("health", "--json"))]
-
-    run("weirctl", "sql", "create", "keyless", "-", "--from", "trim-horizon",
-        stdin=table % "other" + f"CREATE TABLE o WITH ('stream' = '{Stream(rig).name}') AS SELECT id FROM {stream.name};")
-    wait_for("describe and health warn", 90, lambda: all(warnings()))
-    stream.put_records('{"id":3,"other":1}')
-    wait_for("the warnings end", 90, lambda: not any(warnings()))
+def test_a_row_without_its_key_is_rejected(stream):
+    table = "CREATE TABLE $s (id INT, other INT, nothing INT, PRIMARY KEY (%s) NOT ENFORCED)%s; SELECT id FROM $s"
+    stream.put_records(*(f'{{"id":{n},"nothing":null,"padding":"{"x" * 99}"}}' for n in range(50)))
+    for options in "", f" WITH ('topic' = '{stream.name}')":
+        for key, count in {"id": 50, "nothing": 0, "other": 0, "id, other": 0, "id, nothing": 50}.items():
+            rows, said = stream.sql(table % (key, options))
+            assert len(rows) == count and ("is in the PRIMARY KEY, but has no value" in said) == (count == 0), (key, options)
 
 
 def test_a_join_by_event_time_warns_of_the_times_of_sqls_deletions(stream, rig):

@@ -1,104 +1,57 @@
-"""Random commands before and after the input expires. None consents to a loss, so each application must keep its state or wait."""
-import os
-import random
-import time
-from concurrent.futures import ThreadPoolExecutor
-
+"""SQL does not start on a table that has lost rows without consent, and never feeds its own input."""
 import pytest
-from botocore.exceptions import ClientError
 
 from harness import wait_for
-from harness.sql import END, expire_input, lines, output, row, rows_of, shift_signatures
+from harness.sql import expire_input, lines, output, rows_of
 
-pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
-
-WATERMARKED = "CREATE TABLE f (k INT, v INT, w INT, x INT, ts TIMESTAMP(3), WATERMARK FOR ts AS ts - INTERVAL '5' SECOND);"
-TOTALS = "SELECT k, SUM(%s) AS n FROM f GROUP BY k"
-MINUTES = "SELECT k, SUM(%s) AS n FROM f GROUP BY k, TUMBLE(ts, INTERVAL '1' MINUTE)"
-SEED = int(os.environ.get("WEIR_TEST_SEED") or 1)
-APPLICATIONS = 12
-TASKS = ["1", "1+1", "1+2", "1+3"]
-WINDOWS = [query % total for query in [MINUTES, MINUTES.replace("BY k,", "BY k, w,")] for total in ["v", "ABS(v)"]]
-RUNNING = [TOTALS % "v", TOTALS % "ABS(v)"]
-LOG_STREAM = {"LogStreamARN": "arn:aws:logs:us-east-1:000000000000:log-group:g:log-stream:s"}
+pytestmark = pytest.mark.cluster(controllers=1, analysts=1, deliveries=0, archivists=0)
 
 
-class Subject:
-    def __init__(self, cluster, api, name, seed):
-        self.cluster, self.api, self.name, self.random, self.history = cluster, api, name, random.Random(seed), []
-        self.queries = self.random.choice([WINDOWS, WINDOWS, RUNNING])
-        cluster.create(name, 1)
-        self.command("create", "-", "--from", "trim-horizon", "--tasks", self.random.choice(TASKS), query=self.queries[0])
-
-    def command(self, command, *words, query=None):
-        """An update or scaling may be rejected because it needs consent."""
-        result = self.cluster.run("weirctl", "sql", command, self.name, *words, stdin=query and WATERMARKED + output(self.name, query), check=False)
-        self.history.append((command, *words, query and self.queries.index(query), result.returncode))
-        assert result.returncode == 0 or "--accept-" in result.stderr or "rebuild" in result.stderr, result.stderr
-
-    def call(self, operation, **arguments):
-        self.history.append(operation)
-        try:
-            getattr(self.api, operation)(ApplicationName=self.name, **arguments)
-        except ClientError as error:
-            assert error.response["Error"]["Code"] == "ResourceInUseException"
-
-    def add_logging(self):
-        version = self.api.describe_application(ApplicationName=self.name)["ApplicationDetail"]["ApplicationVersionId"]
-        self.call("add_application_cloud_watch_logging_option", CurrentApplicationVersionId=version, CloudWatchLoggingOption=LOG_STREAM)
-
-    def set_running(self, runs):
-        command = "start" if runs else "stop"
-        if self.random.random() < 0.5:
-            self.command(command)
-        else:
-            self.call(f"{command}_application")
-
-    def change(self, steps, then_runs):
-        choice = self.random.choice
-        actions = [lambda: self.command("scale", choice(TASKS)), lambda: self.command("update", "-", query=choice(self.queries)),
-                   lambda: self.set_running(choice([True, False]))]
-        for _ in range(steps):
-            (self.add_logging if self.random.random() < 0.1 and "add_application_cloud_watch_logging_option" not in self.history else choice(actions))()
-            self.history.append(choice([0, 0.3, 1, 2, 4]))
-            time.sleep(self.history[-1])
-        self.set_running(then_runs)
-
-    def describe(self):
-        return self.cluster.json("weirctl", "sql", "describe", self.name)
-
-    def is_saved(self):
-        return "is not saved" not in self.describe()["trouble"]
-
-    def outcome(self):
-        """None: it has yet to come."""
-        state, rows = self.describe(), rows_of(self.cluster, self.name)
-        sums = [total for key, total in rows if key == 1]
-        if "may lack" in state["trouble"]:
-            return state["trouble"]
-        if any(key == 9 for key, _ in rows):
-            return "exact" if (sum(sums) if self.queries is WINDOWS else sums[-1]) == 3 else f"wrong: {sums}"
-        return "waits" if state["state"] == "BLOCKED" and "it waits because" in state["trouble"] else None
+def refusal(c, *words, sql=None):
+    done = c.run(*words, stdin=sql, check=False)
+    assert done.returncode != 0
+    return done.stderr
 
 
-@pytest.mark.parametrize("seed", range(SEED, SEED + 3))
-def test_no_state_is_lost_without_consent(own_cluster, own_admin, monkeypatch, seed):
-    own_cluster.create("f", 1)
-    own_cluster.run("weir", "put", "f", stdin=lines([row(1)]))
-    api = own_admin.client("kinesisanalyticsv2")
-    subjects = [Subject(own_cluster, api, f"a{i}", f"{seed}.{i}") for i in range(APPLICATIONS)]
-    wait_for("the first record", 60, lambda: all(s.describe()["counts"]["read"] == 1 for s in subjects))
-    with ThreadPoolExecutor(APPLICATIONS) as pool:
-        list(pool.map(lambda s: s.change(s.random.randint(1, 4), then_runs=False), subjects))
-        try:
-            wait_for("the snapshots", 30, lambda: all(s.is_saved() for s in subjects))
-            expire_input(own_cluster, monkeypatch)
-            shift_signatures(monkeypatch, 90)
-            list(pool.map(lambda s: s.change(s.random.randint(0, 2), then_runs=True), subjects))
-            own_cluster.run("weir", "put", "f", stdin=lines([row(2, v=2), *END]))
-            outcomes = {s.name: wait_for(f"an outcome of {s.name}", 60, s.outcome) for s in subjects}
-            assert not {name: outcome for name, outcome in outcomes.items() if outcome not in ("exact", "waits")}
-            assert "exact" in outcomes.values()
-        finally:
-            for s in subjects:
-                print(s.name, s.queries is WINDOWS, s.history, s.describe()["trouble"])
+def test_a_table_whose_rows_have_expired_needs_consent(own_cluster, monkeypatch):
+    c, tables = own_cluster, "CREATE TABLE f (k INT PRIMARY KEY NOT ENFORCED, v INT); CREATE TABLE e (k INT);"
+    joined = tables + output("o", "SELECT e.k, f.v FROM e LEFT JOIN f FOR SYSTEM_TIME AS OF PROCTIME() ON e.k = f.k")
+    counted = tables + output("p", "SELECT COUNT(*) AS n FROM f")
+    for name in "efop":
+        c.create(name, 1)
+    c.run("weir", "put", "f", stdin=lines([{"k": 1, "v": 7}]))
+    c.run("weirctl", "sql", "create", "early", "-", stdin=joined)
+    c.run("weirctl", "sql", "create", "plain", "-", stdin=tables + output("p", "SELECT k FROM e"))
+    c.run("weir", "put", "e", stdin=lines([{"k": 1}]))
+    wait_for("the join", 60, lambda: rows_of(c, "o") == [(1, 7)])
+    expire_input(c, monkeypatch)
+
+    c.run("weirctl", "sql", "update", "early", "-", stdin=joined.replace("f.v", "f.v + 1 AS v"))
+    c.run("weir", "put", "e", stdin=lines([{"k": 1}]))
+    wait_for("it has kept its table", 60, lambda: rows_of(c, "o") == [(1, 7), (1, 8)])
+    for words, sql in [(("weirctl", "sql", "create", "late", "-"), joined),
+                       (("weirctl", "sql", "create", "count", "-", "--from", "trim-horizon"), counted),
+                       (("weirctl", "sql", "update", "plain", "-"), joined),
+                       (("weirctl", "sql", "update", "early", "-", "--from", "latest"), joined),
+                       (("weirctl", "sql", "start", "early", "--from", "latest"), None),
+                       (("weir", "sql", "--until-now", "-c", joined), None)]:
+        assert "old records of f may have expired" in refusal(c, *words, sql=sql)
+        c.run(*words, "--accept-loss", stdin=sql)
+
+
+def test_an_application_that_would_feed_itself_is_refused(own_cluster):
+    def copying(*pairs):
+        return "".join(f"CREATE TABLE from_{a} (k INT) WITH ('stream' = '{a}'); CREATE STREAM to_{b} WITH ('stream' = '{b}') AS SELECT k FROM from_{a};"
+                       for a, b in pairs)
+
+    c = own_cluster
+    for name in "abcd":
+        c.create(name, 1)
+    for pairs in ["aa"], ["ab", "ba"]:
+        assert "would feed its own input" in refusal(c, "weirctl", "sql", "create", "loop", "-", sql=copying(*pairs))
+    assert "would feed its own input" in refusal(c, "weir", "sql", "-c", copying("aa"))
+    c.run("weirctl", "sql", "create", "chain", "-", stdin=copying("ab", "bc"))
+    c.run("weirctl", "sql", "create", "last", "-", stdin=copying("cd"))
+    assert "own input d through the application last" in refusal(c, "weirctl", "sql", "create", "loop", "-", sql=copying("da"))
+    assert "own input c through the application chain" in refusal(c, "weirctl", "sql", "update", "last", "-", sql=copying("ca"))
+    c.run("weirctl", "sql", "update", "last", "-", stdin=copying("dc"))

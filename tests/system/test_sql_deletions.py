@@ -13,6 +13,7 @@ pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
 
 INPUT = "CREATE TABLE t (id INT, g INT, v INT, PRIMARY KEY (id) NOT ENFORCED);"
 OUTPUT = "CREATE TABLE o (k INT, x INT, PRIMARY KEY (k) NOT ENFORCED) WITH ('stream' = 'o', 'deletions' = 'true');"
+DEFAULT = OUTPUT.replace(", 'deletions' = 'true'", "")
 NAMES = "CREATE TABLE names (g INT, n INT) WITH ('path' = 'names.csv', 'format' = 'csv');"
 RANKED = "(SELECT id, v, ROW_NUMBER() OVER (ORDER BY v DESC, id) AS place FROM t) WHERE place <= 3"
 QUERIES = {
@@ -112,19 +113,34 @@ def test_other_forms(replay, sql, last):
 
 @pytest.mark.main
 @pytest.mark.parametrize("name", QUERIES)
-def test_an_output_without_the_option_warns(replay, name):
+def test_an_output_has_deletions_unless_it_says_false(replay, name):
     sql = f"{INPUT}{NAMES}{OUTPUT} INSERT INTO o {QUERIES[name]}"
-    caused, said = replay(sql.replace(", 'deletions' = 'true'", ""), changes(50))
-    assert 'stays in "o"' in said
-    assert "__deleted" not in str(caused)
-    assert replay(sql.replace("'true'", "'false'"), changes(50)) == (caused, "")
+    assert replay(sql.replace(OUTPUT, DEFAULT), changes(50)) == replay(sql, changes(50))
+    assert "__deleted" not in str(replay(sql.replace("'true'", "'false'"), changes(50)))
+
+
+@pytest.mark.main
+@pytest.mark.parametrize(("sql", "last"), [
+    (f"{INPUT} CREATE TABLE o WITH ('stream' = 'o') AS SELECT id, v FROM t", [{"id": 1, "v": 3, "__deleted": True}]),
+    ("CREATE TABLE t (id INT); CREATE STREAM o WITH ('stream' = 'o') AS SELECT id FROM t GROUP BY id HAVING COUNT(*) = 1", [{"id": 1, "__deleted": True}]),
+    (f"{INPUT} CREATE TABLE o WITH ('stream' = 'o') AS SELECT v FROM t", []),
+])
+def test_a_view_has_deletions_if_it_selects_its_key(replay, sql, last):
+    assert replay(sql, [{"id": 1, "v": 3}, {"id": 1, "__deleted": True}])[0][1] == last
+
+
+@pytest.mark.main
+def test_an_output_that_cannot_delete_must_say_so(replay):
+    sql = f"{INPUT}{DEFAULT} INSERT INTO o SELECT id, v FROM t".replace("'o'", "'o', 'format' = 'csv'")
+    assert "add 'deletions' = 'false'" in replay(sql)[1]
+    assert replay(sql.replace("'csv'", "'csv', 'deletions' = 'false'"))[1] == ""
 
 
 @pytest.mark.main
 @pytest.mark.parametrize("query", ["SELECT g, v FROM t WHERE v > 1", "SELECT g, SUM(v) FROM t WHERE v > 1 GROUP BY g",
                                    "SELECT g, v FROM t QUALIFY ROW_NUMBER() OVER (PARTITION BY g ORDER BY v) = 1"])
-def test_a_result_that_loses_no_key_does_not_warn(replay, query):
-    assert replay(f"CREATE TABLE t (g INT, v INT); CREATE TABLE o (k INT PRIMARY KEY, x INT); INSERT INTO o {query}")[1] == ""
+def test_a_result_that_loses_no_key_needs_no_deletions(replay, query):
+    assert replay(f"CREATE TABLE t (g INT, v INT); CREATE TABLE o (k INT PRIMARY KEY, x INT) WITH ('format' = 'csv'); INSERT INTO o {query}")[1] == ""
 
 
 @pytest.mark.main
@@ -216,8 +232,23 @@ def test_another_key_needs_a_new_stream_or_consent(own_cluster):
 
 @pytest.mark.parametrize("query", ["SELECT SUM(v) * 10 + g, g FROM t GROUP BY g", "SELECT v * 10 + id, id FROM t", f"SELECT v * 10 + id, place FROM {RANKED}",
                                    "SELECT n + id, id FROM t JOIN names ON t.g = names.g"])
-def test_a_changed_key_is_deleted_only_with_the_option(replay, query):
-    records, sql = changes(60), f"{INPUT}{NAMES}{OUTPUT} INSERT INTO o {query}"
-    assert table_of([row for rows in replay(sql, records)[0] for row in rows]) == result_of(query, records)
-    caused, said = replay(sql.replace(", 'deletions' = 'true'", ""), records)
-    assert caused == replay(sql.replace("'true'", "'false'"), records)[0] and "stays in" in said
+def test_a_changed_key_is_deleted(replay, query):
+    records = changes(60)
+    assert table_of([row for rows in replay(f"{INPUT}{NAMES}{DEFAULT} INSERT INTO o {query}", records)[0] for row in rows]) == result_of(query, records)
+
+
+def test_an_output_gains_deletions_with_consent_and_keeps_them(own_cluster):
+    run, sql = own_cluster.run, f"CREATE TABLE t (g INT); {DEFAULT} INSERT INTO o SELECT g, COUNT(*) FROM t GROUP BY g"
+    for name in "to":
+        own_cluster.create(name, 1)
+    run("weirctl", "sql", "create", "app", "-", "--from", "trim-horizon", stdin=sql)
+    assert "would keep stale rows" in run("weirctl", "sql", "update", "app", "-", stdin=sql + " HAVING COUNT(*) < 2", check=False).stderr
+    run("weirctl", "sql", "update", "app", "-", "--accept-loss", stdin=sql + " HAVING COUNT(*) < 2")
+    run("weir", "put", "t", stdin='{"g":1}\n{"g":1}\n{"g":2}\n')
+
+    def stored():
+        return table_of(map(json.loads, run("weir", "get", "o").stdout.splitlines()))
+
+    wait_for("the deletion", 60, lambda: stored() == {2: 1})
+    run("weirctl", "sql", "update", "app", "-", stdin=sql)
+    wait_for("the row is back", 60, lambda: stored() == {1: 2, 2: 1})

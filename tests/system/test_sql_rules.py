@@ -95,6 +95,45 @@ def test_applications_of_1_3_are_corrected_when_the_upgrade_is_finished(bin_dir,
         put_and_expect(c, divided=(3,), standard=("c", 4))
 
 
+def test_a_stored_output_keeps_its_form_until_its_owner_chooses(bin_dir):
+    def text(name, options):
+        return f"""CREATE TABLE f (k INT PRIMARY KEY NOT ENFORCED, v INT);
+            CREATE TABLE o (k INT PRIMARY KEY NOT ENFORCED, v INT) WITH ({options % name}); INSERT INTO o SELECT * FROM f WHERE v > 0;"""
+
+    def enter_and_leave(k, **deletions):
+        c.run("weir", "put", "f", "--key", "k", stdin=lines([{"k": k, "v": 1}, {"k": k, "v": 0}, {"k": 0, "v": k}]))
+        forms = {"none": [], "row": [f'{{"k":{k},"v":1,"__deleted":true}}'], "tombstone": [""]}
+        for name, form in deletions.items():
+            last = [f'{{"k":{k},"v":1}}', *forms[form], f'{{"k":0,"v":{k}}}']
+            wait_for(f"{name} ends with {last}", 60, lambda n=name, w=last: c.run("weir", "get", n).stdout.splitlines()[-len(w):] == w)
+
+    def stale():
+        findings = json.loads(c.run("weirctl", "health", "--json", check=False).stdout)["findings"]
+        return {name for name in texts for f in findings if (f["code"], f["severity"]) == ("sql_stale_rows", "problem") and f"stay in {name}:" in str(f)}
+
+    def update(name, option=""):
+        c.run("weirctl", "sql", "update", name, "-", stdin=texts[name].replace("); INSERT", f"{option}); -- edited\nINSERT"))
+
+    upsert = "'connector' = 'upsert-kafka', 'topic' = '%s', 'key.format' = 'json', 'value.format' = 'json'"
+    texts = {name: text(name, options) for name, options in
+             {"plain": "'stream' = '%s'", "feed": "'stream' = '%s'", "upsert": upsert, "chosen": upsert + ", 'deletions' = 'true'"}.items()}
+    with Cluster(programs_of("38eb943d6"), controllers=1, deliveries=0, analysts=1, archivists=0) as c:
+        create(c, texts)
+        enter_and_leave(1, plain="none", upsert="row", chosen="row")
+        c.upgrade(bin_dir)
+        wait_until_corrected(c, *texts)
+        enter_and_leave(2, plain="none", upsert="row", chosen="row")
+        assert "form of its outputs" in c.run(f"{programs_of('38eb943d6')}/weirctl", "sql", "scale", "plain", "2", check=False).stderr
+        for name in texts:
+            update(name)
+        enter_and_leave(3, plain="none", upsert="row", chosen="row")
+        wait_for("health names those that must choose", 90, lambda: stale() == {"plain", "feed", "upsert"})
+        for name, choice in {"plain": "true", "feed": "false", "upsert": "tombstones"}.items():
+            update(name, f", 'deletions' = '{choice}'")
+        enter_and_leave(4, plain="row", feed="none", upsert="tombstone", chosen="row")
+        wait_for("no problem is left", 90, lambda: not stale())
+
+
 @pytest.mark.parametrize("release", ["557dabd", "bc0af23f", "2ec14c71"])
 def test_applications_of_earlier_releases_are_corrected_with_their_state(bin_dir, release):
     """Workers of the first keep their positions in slots."""

@@ -221,9 +221,45 @@ def test_an_upsert_table_is_read_as_it_is_written(sql):
                   "'key.format' = 'json', 'value.format' = 'json', 'value.fields-include' = 'EXCEPT_KEY'", "upsert-kafka")
     name = sql.start(flink(topic, "a STRING, n INT").replace("TABLE t", "TABLE s") + table
                      + "INSERT INTO t SELECT a, SUM(n) FROM s GROUP BY a HAVING SUM(n) < 5;")
-    assert [row.get("__deleted", row) for row in sql.written(name, 3)] == [{"n": 1}, {"n": 1}, True]
+    wait_for("the tombstone", 60, lambda: sql.cluster.run("weir", "get", name).stdout.splitlines() == ['{"n":1}', '{"n":1}', ""])
     assert sql.rows(table.replace("OUT", name) + "SELECT COUNT(*), MIN(a) FROM t")[-1] == (1, "y")
     wait_for("the long key is an error", 30, lambda: "the row's key has 308 bytes" in sql.run("weirctl", "sql", "errors", name).stdout)
+
+
+def consumed(sql, topic, count):
+    """The keys and values that a Kafka consumer gets."""
+    consumer, found = confluent_kafka.Consumer(sql.kafka.librdkafka({"group.id": unique("g")})), []
+    consumer.assign([confluent_kafka.TopicPartition(topic, 0, confluent_kafka.OFFSET_BEGINNING)])
+    wait_for("the records", 60, lambda: found.extend(consumer.consume(10, 0.2)) or len(found) >= count)
+    consumer.close()
+    return [(record.key(), record.value()) for record in found]
+
+
+@pytest.mark.parametrize("is_application", [False, True])
+@pytest.mark.parametrize(("key", "options", "written"), [
+    ("id", "'connector' = 'upsert-kafka', 'topic' = 'OUT', 'key.format' = 'json', 'value.format' = 'json'", b'{"id":1}'),
+    ("id", "KAFKA_TOPIC = 'OUT', VALUE_FORMAT = 'JSON'", b"1"),
+    ("a", "'topic' = 'OUT', 'format' = 'csv'", b"x"),
+    ("id, a", "'topic' = 'OUT'", b'{"id":1,"a":"x"}'),
+    ("id, a", "'stream' = 'OUT', 'deletions' = 'tombstones'", b'{"id":1,"a":"x"}')])
+def test_an_output_for_kafka_deletes_by_tombstones(sql, key, options, written, is_application):
+    source = sql.topic(("1", {"id": 1, "a": "x"}), ("2", {"id": 2, "a": "y"}), ("1", None))
+    topic = sql.kafka.create_topic(1)
+    table = f"CREATE TABLE o (id INT, a STRING, PRIMARY KEY ({key}) NOT ENFORCED) WITH ({options.replace('OUT', topic)});"
+    text = f"CREATE TABLE s (id INT PRIMARY KEY NOT ENFORCED, a STRING) WITH ('topic' = '{source}'); {table} INSERT INTO o SELECT * FROM s;"
+    (sql.start if is_application else sql.query)(text)
+    first, _, last = consumed(sql, topic, 3)
+    assert first[0] == written and first[1] and last == (written, None)
+    if "csv" not in options:
+        assert sql.rows(table + "SELECT COUNT(*), MIN(a) FROM o")[-1] == (1, "y")
+
+
+@pytest.mark.parametrize("options", ["'topic' = 'OUT'", "'connector' = 'upsert-kafka', 'topic' = 'OUT', 'key.format' = 'json', 'value.format' = 'json'"])
+def test_a_tombstone_deletes_the_group_of_nulls(sql, options):
+    source = sql.topic(("1", {"id": 1, "g": None}), ("1", {"id": 1, "g": 2}))
+    table = f"CREATE TABLE o (g INT PRIMARY KEY NOT ENFORCED, n BIGINT) WITH ({options.replace('OUT', sql.kafka.create_topic(1))});"
+    sql.query(f"CREATE TABLE s (id INT PRIMARY KEY NOT ENFORCED, g INT) WITH ('topic' = '{source}'); {table} INSERT INTO o SELECT g, COUNT(*) FROM s GROUP BY g;")
+    assert sql.rows(table + "SELECT COUNT(*) FROM o") == [(1,), (0,), (1,)]
 
 
 # ---- schemas ----

@@ -259,7 +259,7 @@ def test_a_stopped_version_does_not_resume(own_cluster, tmp_path):
     apps.expect("sums", 1, -2)
 
 
-def test_the_api_of_aws_keeps_state_if_it_is_asked_to(own_cluster, own_admin, tmp_path, monkeypatch):
+def test_the_api_of_aws_keeps_state_unless_it_has_consent(own_cluster, own_admin, tmp_path, monkeypatch):
     apps, api = Apps(own_cluster, tmp_path), own_admin.client("kinesisanalyticsv2")
 
     def update(function, **run):
@@ -276,12 +276,12 @@ def test_the_api_of_aws_keeps_state_if_it_is_asked_to(own_cluster, own_admin, tm
     later = botocore.auth.get_current_datetime() + datetime.timedelta(minutes=90)
     monkeypatch.setattr(botocore.auth, "get_current_datetime", lambda: later)
     restore = {"ApplicationRestoreConfiguration": {"ApplicationRestoreType": "RESTORE_FROM_LATEST_SNAPSHOT"}}
-    for run in (restore, {"FlinkRunConfiguration": {"AllowNonRestoredState": False}}):
+    for run in ({}, restore, {"FlinkRunConfiguration": {"AllowNonRestoredState": False}}):
         with pytest.raises(api.exceptions.InvalidArgumentException, match="AllowNonRestoredState"):
             update("MAX", **run)
     assert update("-SUM", **restore) is None
     assert update("MAX", **restore, FlinkRunConfiguration={"AllowNonRestoredState": True}) == 3
-    assert update("MIN") == 4
+    assert update("MIN", ApplicationRestoreConfiguration={"ApplicationRestoreType": "SKIP_RESTORE_FROM_SNAPSHOT"}) == 4
 
 
 def wait_until_corrected(cluster, name):

@@ -4,11 +4,11 @@
 
 #include "apps/analytics/live/internal.h"
 #include "base/array.h"
+#include "base/check.h"
+#include "base/clock.h"
 #include "base/crc32c.h"
 #include "base/hash.h"
 #include "base/idmap.h"
-#include "base/check.h"
-#include "base/clock.h"
 #include "base/random.h"
 #include "client/producer/marks.h"
 #include "client/producer/transcode.h"
@@ -64,7 +64,8 @@ static void transcode_tombstones(struct bytes records, bool compresses, struct b
         CHECK(record_next(&records, &record) == STATUS_OK);
         /* Without memory, the task's next life writes the rows again. */
         CHECK(kafka_builder_add(&builder, record.key,
-                                record.data.size > 0 ? record.data : (struct bytes){0}) == STATUS_OK);
+                                record.data.size > 0 ? record.data : (struct bytes){0}) ==
+              STATUS_OK);
     }
     if (compresses) {
         kafka_builder_compress(&builder);

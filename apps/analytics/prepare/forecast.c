@@ -200,6 +200,7 @@ static void warn_of_expired_rows(const struct outlook *o, const struct op_diff *
     for (size_t i = 0; i < plan->input_count; i++) {
         const struct plan_input *input = &plan->inputs[i];
         if ((inputs >> i & 1) && find_expired(o, input)) {
+            out->lacks_table_rows |= !own->lacks_columns;
             sql_error_add(
                 &out->warnings, input->source_place, "put the table's rows into its stream again",
                 "warning: records of this table have expired, so the query of line %u %s",
@@ -307,7 +308,8 @@ static void warn_of_undeleted_keys(const struct plan_diff *diff, struct forecast
         if (bytes_equal(a->target, b->target) &&
             (plan->streams[b->stream].deletion || !b->states_deletions) &&
             (to ? !diff->after.operators[to->number].other : from != NULL)) {
-            out->leaves_stale_rows |= from || (!b->states_deletions && old->streams[a->stream].is_updating);
+            out->leaves_stale_rows |=
+                from || (!b->states_deletions && old->streams[a->stream].is_updating);
             sql_error_add(
                 &out->warnings, b->target_place, "for an exact table, write to a new stream",
                 "warning: this update deletes none of the keys that were written before it");
@@ -448,6 +450,11 @@ enum weir_status forecast_check(const struct preparation *p, const struct foreca
         return call_fail(
             error, WEIR_INVALID,
             "an output with deletions would keep stale rows, because its key changes, its rows become final, or it has had no deletions: write it to a new stream, or confirm with weirctl sql update --accept-loss");
+    }
+    if (forecast->lacks_table_rows && forecast->lost == 0 && !p->accepts_loss) {
+        return call_fail(
+            error, WEIR_INVALID,
+            "a query would lack the rows of a table whose records have expired: put all rows into its stream again, and confirm with weirctl sql update --accept-loss");
     }
     return WEIR_OK;
 }

@@ -35,7 +35,8 @@ static void add_feeds(const struct plan *plan, const char *application, struct a
 }
 
 /* The feed that ends a way from `at` back to the input of `start`; NULL: there is none. */
-static const struct feed *find_way_back(struct feed *list, const struct feed *start, struct feed *at)
+static const struct feed *find_way_back(struct feed *list, const struct feed *start,
+                                        struct feed *at)
 {
     const struct feed *last = bytes_equal(at->to, start->from) ? at : NULL;
     at->seen = start;

@@ -238,9 +238,9 @@ static void set_consents(const struct preparation *p, const struct forecast *for
     body->repeats_version = p->accepts_repeats ? p->version : 0;
     /* After a check that is long ago, a worker checks again. One of 1.1 then waits. */
     const int64_t checked_ms = forecast->trusts_worker ? 1 : p->now_ms;
-    body->lossless_ms = inherits                                  ? p->old->lossless_ms
+    body->lossless_ms = inherits                          ? p->old->lossless_ms
                         : rejects && p->old->sql.size > 0 ? checked_ms
-                                                                  : 0;
+                                                          : 0;
     body->lossy_update = p->starts_over ? 0 : loses ? p->version : p->old->lossy_update;
     body->loss_version = p->starts_over ? 0 : loses ? p->version : p->old->loss_version;
 }

@@ -43,6 +43,7 @@ struct forecast {
     bool waits_for_loss;     /* the version before it waits for consent to one */
     bool is_running;         /* the old version is; else workers may continue from an earlier one */
     bool leaves_stale_rows;  /* an output with deletions forgets the keys that it has written */
+    bool lacks_table_rows;   /* a new copy of a table needs records that have expired */
     uint32_t repeats; /* if an output shares state that cannot be drained: all that need a drain */
     int64_t repeats_from_ms; /* as forecast_repeats_from() */
     uint32_t reopening;      /* as in struct transition */
@@ -90,7 +91,8 @@ int64_t forecast_repeats_from(const struct plan *plan, const struct handover *ha
 bool forecast_outputs_are_quiet(const struct preparation *p, uint32_t outputs, int64_t from_ms,
                                 int64_t until_ms, struct weir_error *doubt);
 
-/* Of a prepared update. INVALID: it would repeat results or leave stale rows, and that is not accepted. */
+/* Of a prepared update. INVALID: it would repeat results, leave stale rows or lack rows of a table,
+ * and that is not accepted. */
 enum weir_status forecast_check(const struct preparation *p, const struct forecast *forecast,
                                 struct weir_error *error);
 

@@ -172,7 +172,8 @@ enum weir_status check_tables_are_whole(const struct preparation *p,
         if (!reads_whole_table(input, body, !before) || holds_table(before, input->source)) {
             continue;
         }
-        if (call_describe(p->client, input->source, true, p->timeout_ms, &stream, error) != WEIR_OK) {
+        if (call_describe(p->client, input->source, true, p->timeout_ms, &stream, error) !=
+            WEIR_OK) {
             return error->status;
         }
         const bool is_whole = find_retained(&fresh, input, stream, &doubt).from_ms == 0;

@@ -314,11 +314,10 @@ static bool keeps_stale_rows(const struct plan *plan, char out[DEFINITION_TROUBL
 {
     for (const struct plan_output *o = plan->outputs; o < plan->outputs + plan->output_count; o++) {
         if (o->may_keep_stale_rows) {
-            (void)snprintf(out, DEFINITION_TROUBLE_BYTES, FLOW_SQL_STALE "%.*s: %s",
-                           NAME_ARGUMENTS(o->target),
-                           o->form == FORM_ROWS
-                               ? "choose 'deletions' = 'tombstones' or 'rows' in its WITH"
-                               : "choose 'deletions' = 'true' or 'false' in its WITH");
+            (void)snprintf(
+                out, DEFINITION_TROUBLE_BYTES, FLOW_SQL_STALE "%.*s: %s", NAME_ARGUMENTS(o->target),
+                o->form == FORM_ROWS ? "choose 'deletions' = 'tombstones' or 'rows' in its WITH"
+                                     : "choose 'deletions' = 'true' or 'false' in its WITH");
             return true;
         }
     }

@@ -72,8 +72,9 @@ enum status sql_rules_check(struct controller *c, enum rpc_role caller,
         return error_set(error, STATUS_DENIED, "workers do not change definitions");
     }
     if (is_newest && drops_dialect(c, in, body, &arena)) {
-        return error_set(error, STATUS_UNSUPPORTED,
-                         "this would change the application's dialect or the form of its outputs: use the weirctl of 2.0");
+        return error_set(
+            error, STATUS_UNSUPPORTED,
+            "this would change the application's dialect or the form of its outputs: use the weirctl of 2.0");
     }
     if (is_newest && !command_version_is_known(c, COMMAND_VERSION_9)) {
         return error_set(

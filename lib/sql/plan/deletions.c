@@ -201,9 +201,9 @@ void choose_deletions(struct planner *planner, struct statement *table)
     if (table->deletions != DELETIONS_WRITTEN) {
         table->form = table->states_deletions ? FORM_OPEN : stored;
     } else if (table->form == FORM_OPEN) {
-        table->form = stored == FORM_ROWS || stored == FORM_TOMBSTONES  ? stored
+        table->form = stored == FORM_ROWS || stored == FORM_TOMBSTONES         ? stored
                       : table->is_topic && planner->plan->rules >= SQL_RULES_9 ? FORM_TOMBSTONES
-                                                                        : FORM_ROWS;
+                                                                               : FORM_ROWS;
     }
     table->format.writes_tombstones =
         table->deletions == DELETIONS_WRITTEN && table->form == FORM_TOMBSTONES;

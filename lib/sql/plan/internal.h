@@ -424,7 +424,7 @@ bool stream_allow_deletions(struct planner *planner, const struct statement *tab
                             const struct relation *rows, struct plan_stream *stream);
 /* CREATE TABLE … AS SELECT has the key of its query, if all of that is selected. */
 void stream_take_query_key(struct planner *planner, const struct relation *rows,
- struct plan_stream *stream);
+                           struct plan_stream *stream);
 bool stream_has_key_column(const struct plan_stream *stream, size_t place);
 /* Connects a query's result to its stream, with or without deletions. */
 bool relation_write(struct planner *planner, struct relation *rows, struct plan_stream *stream);
@@ -433,7 +433,8 @@ void connect_upserts(struct planner *planner);
 /* Once the table's options are read: sets its `deletions` and `form`. */
 void choose_deletions(struct planner *planner, struct statement *table);
 /* Once the queries are planned: sets the output's form, or asks for another attempt with deletions. */
-void settle_deletions(struct planner *planner, const struct statement *s, struct plan_output *output);
+void settle_deletions(struct planner *planner, const struct statement *s,
+                      struct plan_output *output);
 
 /* ---- queries ---- */
 

@@ -37,7 +37,7 @@ struct plan_stream {
     size_t *key; /* places among the columns; of an updating view, or an output with deletions */
     size_t key_count;
     /* Of an output with deletions: */
-    size_t deletion; /* a further column, true where a key's row is deleted; 0: it has none */
+    size_t deletion;      /* a further column, true where a key's row is deleted; 0: it has none */
     bool *reads_time;     /* of all `width` columns: some query computes it from ROWTIME */
     bool *has_event_time; /* likewise: some query copies an input's event time into it */
     struct op *upsert;    /* NULL: no query retracts rows */
@@ -55,8 +55,8 @@ struct plan_input {
     struct place source_place;
     struct record_format format;
     enum start start;
-    int64_t start_ms;   /* of START_AT_TIME */
-    bool is_table;      /* only joins read it, as a table: they need all that it retains */
+    int64_t start_ms; /* of START_AT_TIME */
+    bool is_table;    /* only joins read it, as a table: they need all that it retains */
     bool has_primary_key;
     bool is_discovered; /* its columns come from a sample */
     struct record_reader *reader;
@@ -72,8 +72,8 @@ struct plan_output {
     struct record_format format;
     size_t *key; /* places among the stream's columns */
     size_t key_count;
-    enum deletion_form form; /* that its readers rely on; FORM_OPEN: none so far */
-    bool states_deletions;   /* its text has the option 'deletions' */
+    enum deletion_form form;  /* that its readers rely on; FORM_OPEN: none so far */
+    bool states_deletions;    /* its text has the option 'deletions' */
     bool may_keep_stale_rows; /* in its stored form, which its text does not confirm */
 };
 

@@ -213,7 +213,7 @@ static bool read_tombstone(struct completion *c)
     }
     if (!format->has_tombstones) {
         refuse_record(sink, "a tombstone cannot delete a row", "the table has no PRIMARY KEY");
-    } else if (!sink->parts->key.data) {
+    } else if (!sink->parts->key.data && !is_null_partition_key(sink->key)) {
         refuse_record(sink, "a tombstone cannot delete a row", "it has no key");
     } else if (format->kind != RECORD_JSON) {
         for (size_t i = 0; i < c->reader->count; i++) {

@@ -154,8 +154,7 @@ static bool has_null_as_key(const struct record_reader *reader, size_t column,
                   !sink->batch->columns[sink->first + i].nulls[sink->batch->count];
     }
     if (keys == 1 && reader->format.key_format != KEY_FORMAT_JSON) {
-        return bytes_equal(sink->key, bytes_of_string(NULL_PARTITION_KEY)) ||
-               bytes_equal(sink->key, reader->keyed_stream);
+        return is_null_partition_key(sink->key) || bytes_equal(sink->key, reader->keyed_stream);
     }
     const struct member *m = reader->root.members;
     while (m && m->column != column) {

@@ -15,6 +15,10 @@ enum column_reading {
 /* The partition key for a NULL key of one column, in an output with deletions. Inputs read it as NULL,
  * since a deletion without a key deletes the row that its partition key names. */
 #define NULL_PARTITION_KEY "__weir_null_key__"
+static inline bool is_null_partition_key(struct bytes key)
+{
+    return bytes_equal(key, bytes_of_string(NULL_PARTITION_KEY));
+}
 
 struct record_column {
     struct bytes name;

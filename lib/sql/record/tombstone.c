@@ -83,7 +83,8 @@ static enum status find_tombstone_key(const struct record_reader *reader,
 void tombstone_record(struct record_reader *reader, const struct record_sink *sink)
 {
     const struct record_format *format = &reader->format;
-    if (format->tombstone_keys == TOMBSTONE_KEYS_TEXT || key_has_stated_format(reader)) {
+    if (format->tombstone_keys == TOMBSTONE_KEYS_TEXT || key_has_stated_format(reader) ||
+        (format->has_parts && is_null_partition_key(sink->key))) {
         delete_by_text(reader, sink);
         return;
     }

@@ -29,8 +29,7 @@ struct record_parts *task_record_parts(const struct task_record *record, const s
             ? *record->parts
             : (struct record_parts){
                   .key = record->key, .created_ms = record->time_ms, .partition = -1, .offset = -1};
-    if (bytes_equal(room->key, bytes_of_string(NULL_PARTITION_KEY)) &&
-        plan->inputs[input].format.has_parts) {
+    if (is_null_partition_key(room->key) && plan->inputs[input].format.has_parts) {
         room->key = bytes_of(NULL, 0);
     }
     return room;
@@ -48,6 +47,16 @@ struct bytes task_rejection_row(const struct task_rejection *rejection, struct a
     return rejection->error ? bytes_of("", 0) : errors_fault_row(rejection->fault, arena);
 }
 
+/* A tombstone with a key such as {"id":null}, which an output writes for the group of NULLs. */
+static bool deletes_null_in_json(const struct task_record *record)
+{
+    static const char end[] = "\":null}";
+    const struct bytes key = record->key;
+    return record->parts && record->parts->is_tombstone && key.size > strlen(end) &&
+           key.data[0] == '{' && !memchr(key.data, ',', key.size) &&
+           memcmp(key.data + key.size - strlen(end), end, strlen(end)) == 0;
+}
+
 void task_record_stamp(const struct task_record *record, struct batch *batch)
 {
     size_t row = batch->count, hidden = batch->width - 2;
@@ -60,5 +69,5 @@ void task_record_stamp(const struct task_record *record, struct batch *batch)
         batch->columns[places[i]].nulls[row] = texts[i].data == NULL;
     }
     batch->columns[COLUMN_KEY].nulls[row] |=
-        record->key.data != NULL && bytes_equal(record->key, bytes_of_string(NULL_PARTITION_KEY));
+        is_null_partition_key(record->key) || deletes_null_in_json(record);
 }

@@ -366,7 +366,7 @@ struct statement {
     enum deletion_form form; /* as the text or the stored output has it; FORM_OPEN: neither does */
     bool is_topic;           /* of an output: it is declared for Kafka */
     bool states_deletions;   /* it has the option */
-    bool declares_deletion; /* one of its own columns is DELETED_FIELD */
+    bool declares_deletion;  /* one of its own columns is DELETED_FIELD */
     struct select *select;
     struct record_format format;
     /* Only for plan_given.describe: */
