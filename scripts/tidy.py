@@ -158,6 +158,7 @@ PARTS = {
     "lib/sql": "lib/delivery/name lib/record lib/record/file lib/gzip lib/serde proto/wire",
     "apps/topics": "lib/access lib/aws lib/delivery/* lib/function lib/objects lib/topics",
     "apps/analytics": "lib/flow apps/worker lib/sql/* lib/delivery/name lib/delivery/spec lib/analytics lib/aws lib/http lib/process client/reader "
+                      "lib/kafka_batch "
                       "client/admin client/producer lib/record apps/registry apps/rejected proto/schema",
     "apps/archivist": "apps/worker lib/objects client/admin client/cluster client/handle lib/archive lib/delivery/spec lib/process proto/*",
     "apps/delivery": "apps/worker lib/access lib/flow apps/topics/server lib/aws lib/topics lib/delivery/* lib/objects lib/http lib/process lib/gzip "

@@ -11,6 +11,9 @@
 /* Adds its findings, if it has any. `archive` makes those of the archive more precise, and may be NULL.
  * Pure. */
 void judge_flow(struct judge *judge, const Weir__Flow *flow, const struct weir_archive *archive);
+struct about;
+/* For judge_flow(): those that only an SQL application has. True: one of them explains its error. */
+bool judge_sql(struct judge *judge, const Weir__Flow *flow, const struct about *about);
 /* The warning that not all flows were judged. */
 void judge_flows_unknown(struct judge *judge, const char *why);
 

@@ -453,19 +453,6 @@ static void add_flaws(struct judge *judge, struct phrases *p, const Weir__TableF
     }
 }
 
-static void add_old_rules(struct judge *judge, const struct phrases *p)
-{
-    char todo[JUDGE_TEXT_BYTES];
-    (void)snprintf(todo, sizeof(todo),
-                   "weirctl sql upgrade %s; with --dry-run, it shows which state is kept",
-                   p->flow->name);
-    judge_add(
-        judge, ABOUT(CODE(sql_old_rules), p->about.kind, p->about.name, p->about.command), PROBLEM,
-        todo,
-        "%s keeps the SQL rules of an earlier release, under which some results may be wrong: the new ones need its owner's consent",
-        p->who);
-}
-
 /* False: it is a worker's role. */
 static bool add_own_work(struct judge *judge, const Weir__Flow *flow)
 {
@@ -579,18 +566,9 @@ void judge_flow(struct judge *judge, const Weir__Flow *flow, const struct weir_a
         add_changed_columns(judge, &p, flow->counts->flaws);
     }
     p.about.code = p.wording->codes[state] != NULL ? p.wording->codes[state] : common_codes[state];
-    const bool is_stale = flow->kind == FLOW_KIND(SQL) &&
-                          strncmp(flow->error, FLOW_SQL_STALE, strlen(FLOW_SQL_STALE)) == 0;
-    if (!is_stale || state != FLOW_FAILING) {
+    const bool is_explained = flow->kind == FLOW_KIND(SQL) && judge_sql(judge, flow, &p.about);
+    if (!is_explained || state != FLOW_FAILING) {
         add_state(judge, &p, state);
-    }
-    if (is_stale) {
-        p.about.code = CODE(sql_stale_rows);
-        judge_add(judge, &p.about, PROBLEM, "add that option with weirctl sql update", "%s: %s",
-                  p.who, flow->error);
-    }
-    if (flow->has_old_rules) {
-        add_old_rules(judge, &p);
     }
     if (flow->keeps_rebalancing) {
         p.about.code = CODE(group_rebalancing);

@@ -258,7 +258,8 @@ def test_an_output_for_kafka_deletes_by_tombstones(sql, key, options, written, i
 def test_a_tombstone_deletes_the_group_of_nulls(sql, options):
     source = sql.topic(("1", {"id": 1, "g": None}), ("1", {"id": 1, "g": 2}))
     table = f"CREATE TABLE o (g INT PRIMARY KEY NOT ENFORCED, n BIGINT) WITH ({options.replace('OUT', sql.kafka.create_topic(1))});"
-    sql.query(f"CREATE TABLE s (id INT PRIMARY KEY NOT ENFORCED, g INT) WITH ('topic' = '{source}'); {table} INSERT INTO o SELECT g, COUNT(*) FROM s GROUP BY g;")
+    sql.query(f"CREATE TABLE s (id INT PRIMARY KEY NOT ENFORCED, g INT) WITH ('topic' = '{source}'); {table}"
+              "INSERT INTO o SELECT g, COUNT(*) FROM s GROUP BY g;")
     assert sql.rows(table + "SELECT COUNT(*) FROM o") == [(1,), (0,), (1,)]
 
 

@@ -325,20 +325,31 @@ TEST(lag_that_ignores_nulls_finds_the_last_value_before_a_null)
     ") NOT ENFORCED) WITH ('stream' = 'o'); INSERT INTO o SELECT"
 #define BEST " s, i FROM e QUALIFY ROW_NUMBER() OVER (PARTITION BY s ORDER BY d DESC) = 1"
 
-TEST(an_output_whose_key_an_update_changes_has_a_warning)
+static bool has_deletions(const char *sql)
 {
-    assert_warning(KEYED_BY("i") BEST, "stays in");
-    assert_warning(KEYED_BY("s") BEST, NULL);
-    assert_warning(KEYED_BY("s") " i::TEXT ||" BEST, "stays in");
-    assert_warning(KEYED_BY("s") " '!' ||" BEST, NULL);
-    assert_warning(
-        "CREATE TABLE e " COLUMNS "; CREATE TABLE m (s STRING, i BIGINT);"
-        "CREATE TABLE o (s STRING, i BIGINT, PRIMARY KEY (i) NOT ENFORCED) WITH ('stream' = 'o');"
-        "INSERT INTO m SELECT s, MAX(i) FROM e GROUP BY s; INSERT INTO o SELECT * FROM m",
-        "stays in");
-    assert_warning(KEYED_BY("i") " s, MAX(i) FROM e GROUP BY s", "stays in");
-    assert_warning(KEYED_BY("s") " s || '!', MAX(i) FROM e GROUP BY s", NULL);
-    assert_warning(KEYED_BY("s") " 'all', COUNT(*) FROM e", NULL);
+    struct plan *plan = plan_new(bytes_of_string(sql), NULL, &(struct sql_errors){0});
+    assert_non_null(plan);
+    const bool has = plan->streams[plan->outputs[0].stream].deletion != 0;
+    plan_free(plan);
+    return has;
+}
+
+TEST(an_output_whose_key_an_update_changes_has_deletions)
+{
+    assert_true(has_deletions(KEYED_BY("i") BEST));
+    assert_false(has_deletions(KEYED_BY("s") BEST));
+    assert_true(has_deletions(KEYED_BY("s") " i::TEXT ||" BEST));
+    assert_false(has_deletions(KEYED_BY("s") " '!' ||" BEST));
+    assert_true(has_deletions(KEYED_BY("i") " s, MAX(i) FROM e GROUP BY s"));
+    assert_false(has_deletions(KEYED_BY("s") " s || '!', MAX(i) FROM e GROUP BY s"));
+    assert_false(has_deletions(KEYED_BY("s") " 'all', COUNT(*) FROM e"));
+    assert_has(
+        rows(
+            0,
+            "CREATE TABLE e " COLUMNS "; CREATE TABLE m (s STRING, i BIGINT);"
+            "CREATE TABLE o (s STRING, i BIGINT, PRIMARY KEY (i) NOT ENFORCED) WITH ('stream' = 'o');"
+            "INSERT INTO m SELECT s, MAX(i) FROM e GROUP BY s; INSERT INTO o SELECT * FROM m"),
+        "reads updates without deletions");
 }
 
 TEST(only_the_words_of_kinesis_analytics_choose_its_dialect)
