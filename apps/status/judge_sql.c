@@ -1,4 +1,4 @@
-/* SQL applications that have kept something of an earlier release, and wait for their owner's choice. */
+/* SQL applications that run, but wait for their owner's choice. */
 #include <stdio.h>
 #include <string.h>
 
@@ -13,6 +13,15 @@ bool judge_sql(struct judge *judge, const Weir__Flow *flow, const struct about *
                   PROBLEM, "add that option with weirctl sql update", "SQL application %s: %s",
                   flow->name, flow->error);
     }
+    const bool is_unmatched =
+        strncmp(flow->error, FLOW_SQL_UNMATCHED, strlen(FLOW_SQL_UNMATCHED)) == 0;
+    if (is_unmatched) {
+        judge_add(judge,
+                  ABOUT(CODE(sql_column_unmatched), about->kind, about->name, about->command),
+                  WARNING,
+                  "give the schema that field again, or change the column with weirctl sql update",
+                  "SQL application %s reads NULL or a default: %s", flow->name, flow->error);
+    }
     if (flow->has_old_rules) {
         char todo[JUDGE_TEXT_BYTES];
         (void)snprintf(todo, sizeof(todo),
@@ -24,5 +33,5 @@ bool judge_sql(struct judge *judge, const Weir__Flow *flow, const struct about *
             "SQL application %s keeps the SQL rules of an earlier release, under which some results may be wrong: the new ones need its owner's consent",
             flow->name);
     }
-    return is_stale;
+    return is_stale || is_unmatched;
 }

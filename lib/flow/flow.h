@@ -20,6 +20,8 @@
 /* That error, once its tasks have ended. */
 #define FLOW_SQL_ENDED_UNSAVED \
     FLOW_SQL_UNSAVED ", and is lost if its input expires: start it, and stop it again once it runs"
+/* Begins the error of one that reads a schema without a field for one of its columns. */
+#define FLOW_SQL_UNMATCHED "input column "
 
 /* The start of an SQL application's error while its owner has not chosen the form of this output. */
 #define FLOW_SQL_STALE "rows that leave its result stay in "

@@ -333,9 +333,15 @@ static enum status write_change(const struct envelope *event, struct bytes flat,
             continue;
         }
         json_key(out, name);
+        struct bytes schema = schema_of_field(fields, &cursor, raw.raw);
+        if (options.wants_number != NULL && schema.size > 0 && value.data[0] != '"' &&
+            integer_in(value, INT64_MAX, &(int64_t){0}) &&
+            options.wants_number(options.context, name)) {
+            schema.size = 0;
+        }
         const char *wrong =
             !is_deletion && placeholder_in_json(value) ? PLACEHOLDER_REASON
-            : !write_field(schema_of_field(fields, &cursor, raw.raw), value, out)
+            : !write_field(schema, value, out)
                 ? "is no decimal of up to 38 digits: set Debezium's decimal.handling.mode to string"
                 : NULL;
         if (wrong != NULL) {

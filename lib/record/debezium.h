@@ -14,6 +14,8 @@ struct debezium_options {
     bool reads_flattened;
     /* Other columns are left out, and cause no error. NULL: all are wanted. */
     bool (*wants_column)(const void *context, struct bytes name);
+    /* Whether a date or a time stays the number that the event has. NULL: none does. */
+    bool (*wants_number)(const void *context, struct bytes name);
     const void *context;
     /* Collects the different schemas of the rows, for debezium_take_columns(). May be NULL. */
     struct buf *schemas;

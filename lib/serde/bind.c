@@ -27,9 +27,11 @@ static void add_gap(struct binder *b, enum serde_gap_kind kind, const char *path
 {
     struct serde_gap *gap = b->gaps_end != NULL ? arena_take(b->arena, sizeof(*gap)) : NULL;
     if (gap != NULL) {
-        *gap = (struct serde_gap){.kind = kind, .path = path, .column = column};
-        *b->gaps_end = gap;
-        b->gaps_end = &gap->next;
+        const struct serde_gap **at = kind < SERDE_GAP_UNREAD ? b->columns_end : b->gaps_end;
+        *gap = (struct serde_gap){.next = *at, .kind = kind, .path = path, .column = column};
+        *at = gap;
+        b->gaps_end = at == b->gaps_end ? &gap->next : b->gaps_end;
+        b->columns_end = kind < SERDE_GAP_UNREAD ? &gap->next : b->columns_end;
     }
 }
 
@@ -351,6 +353,10 @@ static void bind_type(struct binder *b, const struct serde_type *type, struct pl
     type = type_without_null(type);
     const struct serde_field alone = {.name = avro_branch_name(type),
                                       .type = (struct serde_type *)(uintptr_t)type};
+    if (column == SERDE_COLUMN_UNUSED) {
+        out->step = BIND_CONSTANT;
+        return;
+    }
     bool has_gained_branches = type->kind == KIND_UNION && (at.kinds & KNOWN_PLAIN) != 0;
     if ((column == SERDE_COLUMN_ANY && !has_gained_branches) || type->kind <= KIND_NULL) {
         return;

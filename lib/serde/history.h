@@ -12,10 +12,11 @@
 
 struct serde_history {
     uint64_t changes; /* rises whenever it learns something */
+    uint32_t newest;  /* rises with a schema that is newer than all before */
     /* Private: */
     struct known_type *types;
     struct buf versions; /* IDs that are UUIDs, in the order in which they were met */
-    uint32_t newest, pinned;
+    uint32_t pinned;
     struct arena arena;
 };
 

@@ -116,13 +116,17 @@ static enum status resolve_anew(struct serde_resolver *resolver, const struct se
     resolver->changes = reader->history->changes;
     resolver->resolved = r;
     b.arena = &r->arena;
-    b.gaps_end = &r->public.gaps;
+    b.columns_end = b.gaps_end = &r->public.gaps;
     if (reader->reads_events) {
         bind_event(&b, top, &resolver->row, r);
     } else {
         bind_record(&b, top, known_root(&b.version, top), &resolver->row, &r->row);
     }
     bool has_row = !r->arena.failed && (r->row.step == BIND_ROW || r->row.step == BIND_UNION);
+    r->public.has_row = has_row;
+    for (uint32_t i = 0; has_row && i < r->row.count; i++) {
+        r->public.matches_column |= r->row.parts[i].step != BIND_CONSTANT;
+    }
     r->public.is_typed = has_row && schema->format != SERDE_JSON;
     if (r->public.is_typed && reader->keeps_unread && r->row.shape->kind == KIND_RECORD) {
         r->public.stated = serde_state(r->row.shape);

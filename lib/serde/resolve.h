@@ -19,9 +19,10 @@ enum serde_column_kind {
     SERDE_COLUMN_NUMBER, /* takes a date, a time or Protobuf's enum as the integer that was written */
     SERDE_COLUMN_TEXT,   /* also takes a nested value, unless the field was a scalar before */
     SERDE_COLUMN_BINARY,
-    SERDE_COLUMN_ARRAY, /* one child: the element */
-    SERDE_COLUMN_MAP,   /* one child: the value */
-    SERDE_COLUMN_ROW,   /* a child for each field. Several may have the same name */
+    SERDE_COLUMN_ARRAY,  /* one child: the element */
+    SERDE_COLUMN_MAP,    /* one child: the value */
+    SERDE_COLUMN_UNUSED, /* is always null, but counts where the names of a row decide its shape */
+    SERDE_COLUMN_ROW,    /* a child for each field. Several may have the same name */
 };
 
 struct serde_column {
@@ -65,7 +66,9 @@ struct serde_resolution {
     /* False: the record is for serde_decode(). Its schema is JSON Schema, which has only `gaps`; or it is
      * no record, or `reads_events` is set and it is a heartbeat or a transaction's marker. */
     bool is_typed;
-    const struct serde_gap *gaps;
+    bool has_row;        /* its schema has a record for the columns, even if it is JSON Schema */
+    bool matches_column; /* some column has a field; with `keeps_unread` it is of no use */
+    const struct serde_gap *gaps; /* those of columns come first */
     /* With `keeps_unread`: the writer's columns under the reader's names, for evolution_follow(). A union
      * that a scalar column takes is left out, and so is a column without a field. */
     const struct serde_stated *stated;

@@ -19,6 +19,9 @@ target_link_libraries(weir_bench_tables PRIVATE controller_state_command dynamod
 add_executable(weir_bench_sql EXCLUDE_FROM_ALL sql.c)
 target_include_directories(weir_bench_sql PRIVATE ${CMAKE_SOURCE_DIR})
 target_link_libraries(weir_bench_sql PRIVATE sql_task warnings)
+add_executable(weir_bench_sql_schemas EXCLUDE_FROM_ALL sql_schemas.c)
+target_include_directories(weir_bench_sql_schemas PRIVATE ${CMAKE_SOURCE_DIR})
+target_link_libraries(weir_bench_sql_schemas PRIVATE sql_task warnings)
 
 add_executable(weir_bench_paths EXCLUDE_FROM_ALL paths.c file_paths.c head_paths.c kafka_paths.c put_paths.c
     ${CMAKE_SOURCE_DIR}/broker/kafka/produce/check.c

@@ -270,11 +270,11 @@ def test_avro_with_flinks_and_ksqldbs_options(sql, registry):
     second = registry.add({**ORDER, "fields": [*ORDER["fields"], {"name": "more", "type": "int", "default": 0}]})
     topic = sql.topic((key + avro("a"), first + order(1)), (key + avro("b"), second + order(2) + avro(5)))
     columns = "id BIGINT, total DECIMAL(10, 2), `at` TIMESTAMP(3), tags ARRAY<STRING>, more INT"
-    expected = [("a", 1, 10.5, "2026-02-01 10:00:00.000", ["t"], None), ("b", 2, 10.5, "2026-02-01 10:00:00.000", ["t"], 5)]
+    expected = [("a", 1, 10.5, "2026-02-01 10:00:00.000", ["t"], 0), ("b", 2, 10.5, "2026-02-01 10:00:00.000", ["t"], 5)]
     assert sql.rows(flink(topic, "shop STRING, " + columns, f"""'key.format' = 'avro-confluent', 'key.avro-confluent.url' = '{registry.url}/',
         'key.fields' = 'shop', 'value.format' = 'avro-confluent', 'value.avro-confluent.url' = '{registry.url}/'""") + "SELECT * FROM t") == expected
     assert sql.rows(ksqldb(topic, "shop STRING KEY, " + columns, "FORMAT = 'AVRO'") + "SELECT * FROM t") == expected
-    assert sql.rows(ksqldb(topic, "shop STRING KEY", "FORMAT = 'AVRO'") + "SELECT shop, id, more FROM t") == [("a", 1, None), ("b", 2, 5)]
+    assert sql.rows(ksqldb(topic, "shop STRING KEY", "FORMAT = 'AVRO'") + "SELECT shop, id, more FROM t") == [("a", 1, 0), ("b", 2, 5)]
     assert sql.rows(ksqldb(topic, "", "VALUE_FORMAT = 'AVRO'") + "SELECT ROWOFFSET, tags[1] FROM t") == [(0, "t"), (1, "t")]
     assert sql.rows(f'SELECT SUM(total) FROM "{topic}"')[-1] == (21,)
 

@@ -202,6 +202,7 @@ static void code_body(struct codec *c, void *object)
     OPTIONAL_NUMBER(c, "lossless_ms", body->lossless_ms);
     OPTIONAL_NUMBER(c, "lossy_update", body->lossy_update);
     OPTIONAL_TEXT(c, "registry", body->registry);
+    OPTIONAL_TEXT(c, "schemas", body->schemas);
     OPTIONAL_TEXT(c, "api", body->api);
     if (!c->out || body->parallelism.tasks > 0) {
         NUMBER(c, "tasks", body->parallelism.tasks);

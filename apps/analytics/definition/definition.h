@@ -97,6 +97,8 @@ struct definition_body {
     struct bytes api; /* how AWS's API sees it (lib/analytics/configuration.h); may be empty */
     struct bytes reads, writes; /* names of streams, between commas: see streams.h */
     struct bytes registry;      /* the target whose schemas it reads, and no other; may be empty */
+    struct bytes
+        schemas; /* what was known of them when its SQL was given: see lib/serde/history.h */
 };
 
 static inline enum sql_rules definition_rules(const struct definition_body *body)

@@ -8,6 +8,7 @@
 #include "apps/analytics/live/live.h"
 #include "apps/analytics/live/rejections.h"
 #include "base/list.h"
+#include "lib/sql/record/resolved.h"
 
 enum {
     QUEUE_MAX = 2,
@@ -63,8 +64,17 @@ struct live_schemas {
     struct registry *registry; /* NULL: the plan needs none */
     struct schema_finder finder;
     struct known_schema key, value;
-    bool is_waiting;                        /* the next record is */
-    char trouble[DEFINITION_TROUBLE_BYTES]; /* as live_counts.waiting */
+    bool is_waiting;                                    /* the next record is */
+    char trouble[DEFINITION_TROUBLE_BYTES];             /* as live_counts.waiting */
+    struct record_resolver *resolvers[PLAN_INPUTS_MAX]; /* NULL under old rules */
+    struct serde_history history;
+    struct history_store store;
+    /* The last column without a field. */
+    char unmatched[DEFINITION_TROUBLE_BYTES]; /* as in live_counts */
+    bool has_unmatched;                       /* in this round */
+    uint64_t unmatched_until_ms;              /* steady */
+    size_t awaited_input;   /* from 1: no version of its schema has the column yet; 0: it had */
+    uint32_t awaited_after; /* history.newest at that time */
 };
 
 struct outputs;
@@ -126,6 +136,11 @@ bool shards_are_at_tip(const struct live *live);
 void shards_close(struct live *live);
 
 /* ---- parts of records, and their schemas ---- */
+
+static inline bool parts_are_resolved(const struct plan *plan)
+{
+    return plan->registry.place.line != 0 && plan->rules >= SQL_RULES_9;
+}
 
 /* False: live.error. */
 bool parts_open(struct live *live);

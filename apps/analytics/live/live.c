@@ -251,6 +251,7 @@ static struct live_counts counts_of(const struct live *live)
     if (live->schemas.is_waiting) {
         memcpy(all.waiting, live->schemas.trouble, sizeof(all.waiting));
     }
+    memcpy(all.unmatched, live->schemas.unmatched, sizeof(all.unmatched));
     return all;
 }
 

@@ -13,6 +13,7 @@
 #include "apps/analytics/live/course.h"
 #include "apps/analytics/live/handover.h"
 #include "apps/analytics/schedule/schedule.h"
+#include "apps/registry/history.h"
 #include "apps/registry/registry.h"
 #include "apps/rejected/rejected.h"
 #include "lib/sql/task/task.h"
@@ -48,6 +49,9 @@ struct live_options {
     bool until_now;                  /* ends when all was read that is there */
     uint32_t timeout_ms;
     const char *registry; /* the target, if the plan needs a schema registry */
+    struct bytes
+        schemas; /* a text of serde_history_write() that the run begins with; may be empty */
+    struct history_store history; /* of an application; without a client, nothing is stored */
     /* The records of each reference table, whole files. */
     const struct bytes *tables;
     /* Rows of the streams that the plan exports; borrowed for the call. May be NULL. */
@@ -101,7 +105,9 @@ struct live_counts {
     uint32_t shifted_outputs; /* or to rewrite these, as in struct course */
     char waiting
         [DEFINITION_TROUBLE_BYTES]; /* why the next record waits for its schema; "": it does not */
-    bool has_gap;                   /* the exchange is gone, or lacks rows */
+    /* Names a column that was read in the last hour from a schema without its field; or "". */
+    char unmatched[DEFINITION_TROUBLE_BYTES];
+    bool has_gap; /* the exchange is gone, or lacks rows */
 };
 
 /* For output_end.output: changes with the producer identity of this output of the plan. Never 0. */
@@ -125,6 +131,25 @@ enum weir_status live_run(const struct live_options *options, struct weir_error 
 enum weir_status live_choose_registry(struct weir_client *client, uint32_t timeout_ms,
                                       const struct registry_choice *choice,
                                       char out[REGISTRY_NAME_BYTES], struct weir_error *error);
+
+struct versions_request {
+    struct weir_client *client;
+    const struct plan *plan;
+    const char *registry;
+    uint32_t timeout_ms;
+    struct serde_history *history;
+    bool checks_columns;
+};
+
+/* Adds the schemas of some of its inputs' records to the history, and pins it. Blocks for up to 5 s. What
+ * cannot be read is passed over. INVALID with `checks_columns`: no version has one of the declared columns. */
+enum weir_status live_learn_versions(const struct versions_request *request,
+                                     struct weir_error *error);
+
+/* Before that, adds what the application of this name knows; `schemas` is that of its body. Blocks. False:
+ * some of it is missing. */
+bool live_recall_versions(const struct versions_request *request, const char *name,
+                          struct bytes schemas);
 
 struct sample_request {
     struct weir_client *client;

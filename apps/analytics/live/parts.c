@@ -6,8 +6,10 @@
 
 #include "apps/analytics/live/internal.h"
 #include "base/cleanup.h"
+#include "base/clock.h"
 #include "base/split.h"
 #include "lib/delivery/spec/target.h"
+#include "lib/flow/flow.h"
 #include "lib/record/details.h"
 #include "lib/record/scalar.h"
 
@@ -36,23 +38,94 @@ static const struct serde_schema *find_known_schema(void *context, const struct 
 
 /* False: the record must wait. */
 static bool fetch_schema(struct live_schemas *schemas, struct known_schema *known,
-                         const struct weir_record_details *details, struct bytes data,
-                         enum framing_part part)
+                         const struct framing *framing)
 {
-    struct framing framing;
-    if (!details_framing(details, data, part, &framing) || names_schema(known, &framing)) {
+    if (names_schema(known, framing)) {
         return true;
     }
     known->schema = NULL;
     enum status status =
-        registry_find(schemas->registry, &framing, 0, &known->schema, &known->error);
-    known->id = framing.id;
+        registry_find(schemas->registry, framing, 0, &known->schema, &known->error);
+    known->id = framing->id;
     known->is_known = !registry_must_wait(status);
     schemas->is_waiting = !known->is_known;
     if (status == STATUS_UNAVAILABLE) {
         (void)snprintf(schemas->trouble, sizeof(schemas->trouble), "%.255s", known->error.text);
     }
     return known->is_known;
+}
+
+static void note_unmatched_column(struct live *live, size_t input, const struct schema_id *id,
+                                  const struct serde_gap *gap)
+{
+    static const char *const causes[] = {
+        [SERDE_GAP_UNKNOWN] = "no known version has it",
+        [SERDE_GAP_DROPPED] = "the field was removed, or renamed without an alias or its number",
+        [SERDE_GAP_NO_DEFAULT] = "a later version adds it without a default"};
+    struct live_schemas *s = &live->schemas;
+    const struct plan *plan = live->options->plan;
+    const struct bytes name = plan->streams[plan->inputs[input].stream].name;
+    char number[UUID_TEXT_BYTES];
+    if (s->has_unmatched) {
+        return;
+    }
+    schema_id_write(id, number);
+    (void)snprintf(s->unmatched, sizeof(s->unmatched),
+                   FLOW_SQL_UNMATCHED "\"%.60s\" of \"%.*s\" has no field in schema %s: %s",
+                   gap->path, (int)(name.size < 40 ? name.size : 40), (const char *)name.data,
+                   number, causes[gap->kind]);
+    s->has_unmatched = true;
+    s->unmatched_until_ms = clock_steady_ms() + MS_HOUR;
+    s->awaited_input = gap->kind == SERDE_GAP_UNKNOWN ? input + 1 : 0;
+    s->awaited_after = s->history.newest;
+}
+
+/* A record's key and value. One without a schema has no `known`. */
+struct framed_parts {
+    struct framing framing[FRAMING_KEY + 1];
+    const struct known_schema *known[FRAMING_KEY + 1];
+};
+
+/* An application may be started before its producers add a field. That is no trouble once they have. */
+static void resolve_part(struct live *live, size_t input, const struct framed_parts *parts,
+                         enum framing_part part, const struct serde_gap **out_gap)
+{
+    struct live_schemas *s = &live->schemas;
+    const struct known_schema *known = parts->known[part];
+    const struct serde_gap *gap = record_resolve(
+        s->resolvers[input], part, known ? known->schema : NULL, &parts->framing[part]);
+    *out_gap = gap && gap->kind < SERDE_GAP_UNREAD ? gap : NULL;
+    if (s->awaited_input == input + 1 && s->history.newest > s->awaited_after && !*out_gap &&
+        part == FRAMING_VALUE && record_has_row(s->resolvers[input])) {
+        s->unmatched[0] = '\0';
+        s->has_unmatched = false;
+        s->awaited_input = 0;
+    }
+}
+
+/* What a schema teaches is stored before its record is read, so that a later run gives the same rows.
+ * False: the record must wait. */
+static bool resolve_parts(struct live *live, size_t input, const struct framed_parts *parts)
+{
+    struct live_schemas *s = &live->schemas;
+    const struct serde_gap *gaps[FRAMING_KEY + 1];
+    uint64_t changes;
+    do {
+        struct error why;
+        if (s->store.client && history_sync(&s->store, &s->history, &why) != STATUS_OK) {
+            (void)snprintf(s->trouble, sizeof(s->trouble), "%.255s", why.text);
+            s->is_waiting = true;
+            return false;
+        }
+        changes = s->history.changes;
+        resolve_part(live, input, parts, FRAMING_VALUE, &gaps[FRAMING_VALUE]);
+        resolve_part(live, input, parts, FRAMING_KEY, &gaps[FRAMING_KEY]);
+    } while (changes != s->history.changes);
+    const enum framing_part part = gaps[FRAMING_VALUE] ? FRAMING_VALUE : FRAMING_KEY;
+    if (gaps[part]) {
+        note_unmatched_column(live, input, &parts->framing[part].id, gaps[part]);
+    }
+    return true;
 }
 
 bool parts_open(struct live *live)
@@ -67,11 +140,26 @@ bool parts_open(struct live *live)
     }
     live->schemas.registry = registry_open(options->client, options->registry);
     live->schemas.finder = (struct schema_finder){find_known_schema, &live->schemas};
-    return live->schemas.registry || live_fail(live, WEIR_NO_MEMORY, "out of memory");
+    live->schemas.store = options->history;
+    bool is_good =
+        live->schemas.registry &&
+        serde_history_merge(&live->schemas.history, options->schemas) != STATUS_NO_MEMORY;
+    for (size_t i = 0;
+         is_good && parts_are_resolved(options->plan) && i < options->plan->input_count; i++) {
+        const struct plan_input *input = &options->plan->inputs[i];
+        live->schemas.resolvers[i] =
+            record_resolver_new(input->reader, &live->schemas.history, input->source, false);
+        is_good = live->schemas.resolvers[i] != NULL;
+    }
+    return is_good || live_fail(live, WEIR_NO_MEMORY, "out of memory");
 }
 
 void parts_close(struct live *live)
 {
+    for (size_t i = 0; i < PLAN_INPUTS_MAX; i++) {
+        record_resolver_free(live->schemas.resolvers[i]);
+    }
+    serde_history_release(&live->schemas.history);
     registry_close(live->schemas.registry);
 }
 
@@ -81,6 +169,10 @@ void parts_begin_round(struct live *live)
     if (!schemas->is_waiting) {
         schemas->trouble[0] = '\0';
     }
+    if (schemas->unmatched[0] != '\0' && clock_steady_ms() >= schemas->unmatched_until_ms) {
+        schemas->unmatched[0] = '\0';
+    }
+    schemas->has_unmatched = false;
     schemas->is_waiting = schemas->key.is_known = schemas->value.is_known = false;
 }
 
@@ -110,14 +202,20 @@ bool parts_of_record(struct live *live, size_t number, const struct weir_read_re
                                   .partition = details->partition,
                                   .offset = details->offset,
                                   .is_tombstone = details->is_tombstone,
-                                  .schemas = schemas->registry ? &schemas->finder : NULL};
+                                  .schemas = schemas->registry ? &schemas->finder : NULL,
+                                  .resolver = schemas->resolvers[number]};
     *out = room;
     struct bytes data = bytes_of(record->data, record->data_size);
-    return !schemas->registry ||
-           ((!input->format.has_schema ||
-             fetch_schema(schemas, &schemas->value, details, data, FRAMING_VALUE)) &&
-            (!record_needs_key_schema(input->reader, data) ||
-             fetch_schema(schemas, &schemas->key, details, room->key, FRAMING_KEY)));
+    struct framed_parts parts; /* not zeroed: this is done for each record */
+    bool has_value = schemas->registry && input->format.has_schema &&
+                     details_framing(details, data, FRAMING_VALUE, &parts.framing[FRAMING_VALUE]);
+    bool has_key = schemas->registry && record_needs_key_schema(input->reader, data) &&
+                   details_framing(details, room->key, FRAMING_KEY, &parts.framing[FRAMING_KEY]);
+    parts.known[FRAMING_VALUE] = has_value ? &schemas->value : NULL;
+    parts.known[FRAMING_KEY] = has_key ? &schemas->key : NULL;
+    return (!has_value || fetch_schema(schemas, &schemas->value, &parts.framing[FRAMING_VALUE])) &&
+           (!has_key || fetch_schema(schemas, &schemas->key, &parts.framing[FRAMING_KEY])) &&
+           (!room->resolver || resolve_parts(live, number, &parts));
 }
 
 /* ---- which registry ---- */

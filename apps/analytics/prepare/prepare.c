@@ -5,6 +5,7 @@
 #include "apps/analytics/live/handover.h"
 #include "apps/analytics/live/live.h"
 #include "apps/analytics/prepare/internal.h"
+#include "base/cleanup.h"
 #include "client/admin/admin.h"
 
 /* *out_pairs: of a shard that it reads and one that it writes. */
@@ -262,6 +263,38 @@ static enum weir_status choose_registry(const struct preparation *p, struct defi
     return status;
 }
 
+/* A column of an update may be known only from records that have expired. A text that stays is not refused,
+ * and keeps what its names have meant. */
+static enum weir_status learn_schemas(const struct preparation *p, struct definition_body *body,
+                                      struct weir_error *error)
+{
+    enum { SCHEMAS_BYTES_MAX = DEFINITION_BYTES_MAX / 4 }; /* else the workers learn them alone */
+    AUTO(serde_history_release) struct serde_history history = {0};
+    AUTO(buf_release) struct buf text = {0};
+    const bool is_same = bytes_equal(body->sql, p->old->sql);
+    struct versions_request request = {.client = p->client,
+                                       .plan = p->plan,
+                                       .registry = (const char *)body->registry.data,
+                                       .timeout_ms = p->timeout_ms,
+                                       .history = &history,
+                                       .checks_columns = !is_same && !p->is_upgrade};
+    if (body->registry.size == 0 || (is_same && p->old->schemas.size > 0)) {
+        body->schemas = body->registry.size > 0 ? p->old->schemas : bytes_of("", 0);
+        return WEIR_OK;
+    }
+    if (p->old->sql.size > 0 && !p->is_upgrade) {
+        request.checks_columns &= live_recall_versions(&request, p->name, p->old->schemas);
+    }
+    enum weir_status status = live_learn_versions(&request, error);
+    if (status == WEIR_OK && history.changes > 0 &&
+        serde_history_write(&history, &text) != STATUS_OK) {
+        return call_lacks_memory(error);
+    }
+    text.size = text.size <= SCHEMAS_BYTES_MAX ? text.size : 0;
+    body->schemas = arena_copy(&p->plan->arena, buf_bytes(&text));
+    return status;
+}
+
 enum weir_status definition_prepare(const struct preparation *p, struct definition_body *body,
                                     struct forecast *out, struct weir_error *error)
 {
@@ -276,6 +309,7 @@ enum weir_status definition_prepare(const struct preparation *p, struct definiti
         : plan->input_count == 0 ? call_fail(error, WEIR_INVALID, "the application reads no stream")
                                  : count_pairs(p, &pairs, error);
     status = status == WEIR_OK ? choose_registry(p, body, error) : status;
+    status = status == WEIR_OK ? learn_schemas(p, body, error) : status;
     if (status != WEIR_OK) {
         return status;
     }

@@ -173,6 +173,12 @@ static enum weir_status run_steps(struct sql_retry *retry)
         .limits = retry->server->limits,
         .timeout_ms = RUN_CALL_MS,
         .registry = (const char *)arena_copy(&text->arena, text->body.registry).data,
+        .schemas = text->body.schemas,
+        .history = {.client = retry->server->client,
+                    .kind = HISTORY_OF_SQL,
+                    .name = retry->store->flow,
+                    .owner = retry->store->owner,
+                    .timeout_ms = RUN_CALL_MS},
         .tables = text->body.tables,
         .identity = identity};
     enum weir_status status =

@@ -337,6 +337,7 @@ static void report_stall(struct run *run)
         const char *warning = is_stalled ? "" : repeats_warning(run->runner);
         warning = warning[0] != '\0' ? warning : tally_left_out_warning(run->runner);
         const char *advice = run->snapshot_trouble[0] != '\0' ? run->snapshot_trouble : warning;
+        advice = !is_stalled && run->counts.unmatched[0] != '\0' ? run->counts.unmatched : advice;
         if (!is_stalled && advice[0] == '\0' && keeps_stale_rows(plan, text)) {
             advice = text;
         }
@@ -476,6 +477,12 @@ static void process(struct run *run)
         .has_from = body->from != DEFINITION_FROM_TEXT,
         .timeout_ms = RUN_CALL_MS,
         .registry = (const char *)arena_copy(&run->text.arena, body->registry).data,
+        .schemas = body->schemas,
+        .history = {.client = runner->client,
+                    .kind = HISTORY_OF_SQL,
+                    .name = runner->task->name,
+                    .owner = runner->task->app,
+                    .timeout_ms = RUN_CALL_MS},
         .tables = body->tables,
         .is_over = on_round,
         .position = on_position,

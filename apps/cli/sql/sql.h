@@ -44,9 +44,14 @@ int sql_run(struct program *program, const char *path, struct bytes code);
 
 /* Which rows are printed: all; those of the plan's SELECT; the same as rows of the error stream. */
 enum show_mode { SHOW_ALL, SHOW_SELECT, SHOW_ERRORS };
+/* The application whose text a plan has. Zeroed: it is a query. */
+struct sql_stored {
+    const char *name;
+    struct bytes schemas; /* of its body */
+};
 /* The same for a plan. The tables are released once it has their rows. */
 int sql_run_plan(struct program *program, struct plan *plan, struct table_files *tables,
-                 enum show_mode mode);
+                 enum show_mode mode, struct sql_stored stored);
 
 struct sql_source {
     const char *path; /* for messages; tables lie beside it */

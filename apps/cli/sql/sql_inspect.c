@@ -90,8 +90,8 @@ static int inspect(struct program *program, const char *name, const char *stream
             ? plan_selecting(name, &body, stream != NULL ? stream : "error_stream", &arena)
             : NULL;
     if (plan != NULL) {
-        exit_code =
-            sql_run_plan(program, plan, &tables, stream != NULL ? SHOW_SELECT : SHOW_ERRORS);
+        exit_code = sql_run_plan(program, plan, &tables, stream != NULL ? SHOW_SELECT : SHOW_ERRORS,
+                                 (struct sql_stored){name, body.schemas});
     } else if (exit_code == EXIT_CODE_OK) {
         exit_code = EXIT_CODE_FAILED;
     }

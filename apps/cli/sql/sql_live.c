@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "apps/analytics/definition/calls.h"
 #include "apps/analytics/prepare/prepare.h"
 #include "apps/cli/common/place.h"
 #include "apps/cli/common/print.h"
@@ -205,7 +206,7 @@ struct running {
     const struct unmatched *late_fields; /* may be NULL */
     size_t late_fields_shown;
     char waiting[DEFINITION_TROUBLE_BYTES]; /* as it was last shown */
-    bool shows_progress, has_gaps;
+    bool shows_progress, has_unmatched, has_gaps;
     uint64_t progress_ms; /* clock_steady_ms(): when it is next due */
 };
 
@@ -227,6 +228,15 @@ static void warn_of_waiting(struct running *running)
         (void)fprintf(stderr, "%s: warning: %s\n", running->program->name, text);
     }
     memcpy(running->waiting, text, sizeof(running->waiting));
+}
+
+static void warn_of_unmatched(struct running *running)
+{
+    if (!running->has_unmatched && running->counts.unmatched[0] != '\0') {
+        running->has_unmatched = true;
+        (void)fprintf(stderr, "%s: warning: %s\n", running->program->name,
+                      running->counts.unmatched);
+    }
 }
 
 /* The fields that SELECT * leaves out, as the readers meet them. NULL: there is no *, or no memory. */
@@ -278,6 +288,7 @@ static bool is_over(void *context)
     table_files_release(running->tables); /* a run has copied their rows before its first round */
     if (clock_steady_ms() >= running->progress_ms) {
         print_progress(running, &running->counts);
+        warn_of_unmatched(running);
         warn_of_waiting(running);
         warn_of_late_fields(running);
         warn_of_gaps(running, &running->counts);
@@ -319,8 +330,28 @@ static void print_summary(enum show_mode mode, const struct live_counts *counts,
     }
 }
 
+/* Sets *out to live_options.schemas. */
+static enum weir_status learn_schemas(const struct live_options *options, struct sql_stored stored,
+                                      struct buf *out, struct weir_error *error)
+{
+    AUTO(serde_history_release) struct serde_history history = {0};
+    const struct versions_request request = {.client = options->client,
+                                             .plan = options->plan,
+                                             .registry = options->registry,
+                                             .timeout_ms = options->timeout_ms,
+                                             .history = &history,
+                                             .checks_columns = stored.name == NULL};
+    enum weir_status status =
+        stored.name && live_recall_versions(&request, stored.name, stored.schemas)
+            ? WEIR_OK
+            : live_learn_versions(&request, error);
+    return status != WEIR_OK || serde_history_write(&history, out) == STATUS_OK
+               ? status
+               : call_lacks_memory(error);
+}
+
 int sql_run_plan(struct program *program, struct plan *plan, struct table_files *tables,
-                 enum show_mode mode)
+                 enum show_mode mode, struct sql_stored stored)
 {
     struct running running = {.program = program,
                               .most = UINT64_MAX,
@@ -347,11 +378,14 @@ int sql_run_plan(struct program *program, struct plan *plan, struct table_files 
     }
     char registry[REGISTRY_NAME_BYTES] = "";
     options.registry = registry;
+    AUTO(buf_release) struct buf schemas = {0};
     if (plan->registry.place.line != 0 &&
-        live_choose_registry(program->client, program->timeout_ms, &plan->registry, registry,
-                             &error) != WEIR_OK) {
+        (live_choose_registry(program->client, program->timeout_ms, &plan->registry, registry,
+                              &error) != WEIR_OK ||
+         learn_schemas(&options, stored, &schemas, &error) != WEIR_OK)) {
         return program_error(program, &error);
     }
+    options.schemas = buf_bytes(&schemas);
     running.show = show_new(program, plan, mode, running.most);
     int exit_code = running.show ? take_options(program, &options)
                                  : program_fail(program, WEIR_NO_MEMORY, "out of memory");
@@ -362,6 +396,7 @@ int sql_run_plan(struct program *program, struct plan *plan, struct table_files 
             live_run(&options, &error) == WEIR_OK ? EXIT_CODE_OK : program_error(program, &error);
         (void)show_flush(running.show);
         print_progress(&running, &running.counts);
+        warn_of_unmatched(&running);
         warn_of_late_fields(&running);
         warn_of_gaps(&running, &running.counts);
         if (exit_code == EXIT_CODE_OK && program->until_now && signals_received() != 0) {
@@ -419,7 +454,7 @@ int sql_run(struct program *program, const char *path, struct bytes code)
     }
     exit_code = exit_code == EXIT_CODE_OK && !only_checks ? check_run(program, plan) : exit_code;
     exit_code = exit_code == EXIT_CODE_OK && !only_checks
-                    ? sql_run_plan(program, plan, &tables, SHOW_ALL)
+                    ? sql_run_plan(program, plan, &tables, SHOW_ALL, (struct sql_stored){0})
                     : exit_code;
     plan_free(plan);
     return exit_code;

@@ -6,6 +6,7 @@
 #include "base/json_tree.h"
 #include "controller/active/definitions/definitions.h"
 #include "lib/analytics/fence.h"
+#include "lib/delivery/spec/history.h"
 #include "proto/schema/command_version.h"
 
 /* NULL: it is no JSON. */
@@ -59,6 +60,20 @@ static bool drops_dialect(const struct controller *c, const Weir__DefinitionCont
            bytes_equal(sql_member(old, "sql"), sql_member(body, "sql"));
 }
 
+/* What workers have learned from a flow's records decides nothing about where records go. Before version 9,
+ * it would not be deleted with its flow. */
+static bool only_remembers(struct controller *c, const Weir__DefinitionControl *in)
+{
+    const char *kind = history_owner_kind(in->definition->kind);
+    Weir__Definition *owner = kind ? db_definition_find(c->db, kind, in->definition->name) : NULL;
+    const bool has_owner = owner != NULL;
+    weir__definition__free_unpacked(owner, NULL);
+    return has_owner && command_version_is_known(c, COMMAND_VERSION_9) &&
+           (in->action == WEIR__DEFINITION_CONTROL__ACTION__CREATE ||
+            in->action == WEIR__DEFINITION_CONTROL__ACTION__UPDATE) &&
+           in->definition->n_secrets == 0 && in->application[0] == '\0';
+}
+
 enum status sql_rules_check(struct controller *c, enum rpc_role caller,
                             const Weir__DefinitionControl *in, struct error *error)
 {
@@ -68,7 +83,8 @@ enum status sql_rules_check(struct controller *c, enum rpc_role caller,
                                   ? sql_json(bytes_of(row->body.data, row->body.len), &arena)
                                   : NULL;
     const bool is_newest = sql_number(body, "revision", &arena) >= FORMAT_SQL_RULES;
-    if (caller == RPC_ROLE_WORKER && !(is_newest && only_corrects(c, in, body, &arena))) {
+    if (caller == RPC_ROLE_WORKER && !only_remembers(c, in) &&
+        !(is_newest && only_corrects(c, in, body, &arena))) {
         return error_set(error, STATUS_DENIED, "workers do not change definitions");
     }
     if (is_newest && drops_dialect(c, in, body, &arena)) {

@@ -208,6 +208,9 @@ static struct record_reader *new_reader(struct planner *planner, const struct st
     if (reader && s->kind == STATEMENT_TABLE) {
         record_reader_read_table(reader);
     }
+    if (reader && planner->plan->rules >= SQL_RULES_9) {
+        record_reader_take_times_as_numbers(reader);
+    }
     if (reader && s->has_primary_key && planner->plan->rules >= SQL_RULES_9) {
         record_reader_refuse_placeholders(reader);
     }

@@ -366,6 +366,7 @@ void topic_declare_input(const struct connector *c, bool is_read)
                     c->registry.name.size > 0)) {
         format->has_parts = true;
         select_registry(c);
+        plan->lacks_correction |= plan->rules < SQL_RULES_9; /* it finds fields only by name */
     }
     plan->uses_topics |= format->has_parts && is_read;
 }

@@ -38,6 +38,15 @@ static bool is_declared_field(const void *context, struct bytes name)
     return reader->root.column != SIZE_MAX || json_find_member(reader->root.members, name) != NULL;
 }
 
+/* Flink knows Debezium's times only as numbers. */
+static bool is_declared_number(const void *context, struct bytes name)
+{
+    const struct record_reader *reader = context;
+    const struct member *member = json_find_member(reader->root.members, name);
+    return reader->takes_times_as_numbers && member && member->column != SIZE_MAX &&
+           type_is_number(reader->columns[member->column].type);
+}
+
 void wrapped_record(struct record_reader *reader, struct bytes record,
                     const struct record_sink *sink)
 {
@@ -47,6 +56,7 @@ void wrapped_record(struct record_reader *reader, struct bytes record,
     const struct input_options events = {.format = INPUT_DEBEZIUM,
                                          .debezium = {.adds_source_time = true,
                                                       .wants_column = is_declared_field,
+                                                      .wants_number = is_declared_number,
                                                       .context = reader}};
     struct error error;
     enum status status = record_unpack(&record, &room, &error);

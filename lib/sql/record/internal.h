@@ -46,8 +46,9 @@ struct record_reader {
     size_t unfolded_count;
     bool has_list, has_not_null, is_lenient, is_table;
     bool keeps_text_keys, refuses_placeholders;
-    struct bytes keyed_stream;   /* of record_reader_require_key(); no `data`: it was not called */
-    uint64_t earlier_objects;    /* `objects` before the present record */
+    struct bytes keyed_stream; /* of record_reader_require_key(); no `data`: it was not called */
+    uint64_t earlier_objects;  /* `objects` before the present record */
+    bool takes_times_as_numbers;
     bool is_strict;              /* READING_STRICT */
     struct layouts *layouts;     /* of JSON */
     uint64_t objects;            /* read so far */
@@ -74,6 +75,12 @@ bool framed_as_json(struct bytes data, enum framing_part part, const struct sche
                     const struct record_sink *sink, struct bytes *out, struct error *why);
 bool framed_key_as_json(const struct record_reader *reader, const struct record_sink *sink,
                         struct bytes *out, struct error *why);
+
+/* For a record with a resolver. False: it is to be read as JSON. */
+bool resolved_record(struct record_reader *reader, struct bytes record,
+                     const struct record_sink *sink);
+/* As framed_as_json(), with the names of the columns. NOT_FOUND: that function applies. INVALID. */
+enum status resolved_key(const struct record_sink *sink, struct bytes *out, struct error *why);
 
 static inline bool is_tombstone_text(struct bytes record)
 {
@@ -114,6 +121,10 @@ const struct member *json_find_member(const struct member *members, struct bytes
 /* The next value into that column of the sink's row. False: it has an error, which is not reported. */
 bool json_read_column(struct record_reader *reader, size_t column, struct json_reader *json,
                       const struct record_sink *sink);
+
+/* Reads a whole text into that column; with SIZE_MAX, into the columns within the member. False: `error`. */
+bool json_read_part(struct record_reader *reader, size_t column, const struct member *member,
+                    struct bytes text, const struct record_sink *sink, struct record_error *error);
 
 /* As record_encoding(), as far as the first bytes tell it. */
 const char *encoding_by_beginning(struct bytes text);

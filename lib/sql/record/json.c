@@ -411,6 +411,18 @@ static bool take_object(struct scan *scan, const struct member *members)
     return true;
 }
 
+bool json_read_part(struct record_reader *reader, size_t column, const struct member *member,
+                    struct bytes text, const struct record_sink *sink, struct record_error *error)
+{
+    struct scan scan = {
+        .reader = reader, .sink = sink, .json = scan_of(text, sink->arena), .record = text};
+    struct member within = *member;
+    within.column = SIZE_MAX;
+    (void)(column != SIZE_MAX ? take_or_skip(&scan, column) : take_member(&scan, &within));
+    *error = scan.error;
+    return !error->name;
+}
+
 /* ---- rows ---- */
 
 static void end_row(struct scan *scan)

@@ -177,6 +177,11 @@ bool framed_key_as_json(const struct record_reader *reader, const struct record_
             return true;
         }
     }
+    enum status status =
+        schemas && sink->parts->resolver ? resolved_key(sink, out, why) : STATUS_NOT_FOUND;
+    if (status != STATUS_NOT_FOUND) {
+        return status == STATUS_OK;
+    }
     return framed_as_json(sink->parts->key, FRAMING_KEY, schemas, sink, out, why);
 }
 

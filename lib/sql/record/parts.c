@@ -240,6 +240,9 @@ void record_with_parts(struct record_reader *reader, struct bytes record,
     if (sink->parts->is_tombstone && read_tombstone(&completion)) {
         return;
     }
+    if (sink->parts->resolver && resolved_record(reader, record, &inner)) {
+        return;
+    }
     const struct schema_finder *schemas = format->has_schema ? sink->parts->schemas : NULL;
     bool is_framed = (schemas && record.size > 0) ||
                      ((schemas || format->kind == RECORD_JSON) &&

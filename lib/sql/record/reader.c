@@ -199,6 +199,11 @@ void record_reader_read_table(struct record_reader *reader)
     reader->is_table = true;
 }
 
+void record_reader_take_times_as_numbers(struct record_reader *reader)
+{
+    reader->takes_times_as_numbers = true;
+}
+
 void record_reader_note_unmatched(struct record_reader *reader, struct unmatched *to)
 {
     reader->unmatched = to;

@@ -78,6 +78,9 @@ struct record_reader *record_reader_new(struct arena *arena, const struct record
 void record_reader_be_lenient(struct record_reader *reader);
 void record_reader_read_table(struct record_reader *reader);
 
+/* A column of numbers takes a time of Debezium's JSON as it was written, even if the event has its schema. */
+void record_reader_take_times_as_numbers(struct record_reader *reader);
+
 /* For a table with a key: a row with Debezium's placeholder (lib/record/placeholder.h) is an error. */
 void record_reader_refuse_placeholders(struct record_reader *reader);
 
@@ -111,6 +114,7 @@ struct record_parts {
     int64_t partition, offset; /* negative: unknown */
     bool is_tombstone;
     const struct schema_finder *schemas; /* NULL: there is no registry */
+    struct record_resolver *resolver;    /* see resolved.h; NULL: fields are found by their names */
 };
 
 /* Whether record_read() of this value will ask for the schema of the record's key, if that has a registry's
