@@ -214,9 +214,9 @@ def test_a_table_in_several_tasks_outlives_its_input(own_cluster, tmp_path, monk
         run("weir", "put", "e", "--key", key, stdin="null\n")
     ask("joined", 2, 4, 7, 7, 8, 8, None)
     apps.put(9, 1)
-    apps.sql("create", "fresh", file("fresh"), "--tasks", "1+2")
+    apps.sql("create", "fresh", file("fresh"), "--tasks", "1+2", "--accept-loss")
     ask("fresh", 1, 2, 9)
-    apps.sql("update", "fresh", file("fresh"), "--from", "latest", "--tasks", "1+3")
+    apps.sql("update", "fresh", file("fresh"), "--from", "latest", "--tasks", "1+3", "--accept-loss")
     ask("fresh", 1, 3, 9, 9)
 
 
