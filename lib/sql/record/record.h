@@ -17,7 +17,7 @@ enum column_reading {
 #define NULL_PARTITION_KEY "__weir_null_key__"
 static inline bool is_null_partition_key(struct bytes key)
 {
-    return bytes_equal(key, bytes_of_string(NULL_PARTITION_KEY));
+    return key.data != NULL && bytes_equal(key, bytes_of_string(NULL_PARTITION_KEY));
 }
 
 struct record_column {

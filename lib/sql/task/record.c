@@ -52,7 +52,7 @@ static bool deletes_null_in_json(const struct task_record *record)
 {
     static const char end[] = "\":null}";
     const struct bytes key = record->key;
-    return record->parts && record->parts->is_tombstone && key.size > strlen(end) &&
+    return record->parts && record->parts->is_tombstone && key.data && key.size > strlen(end) &&
            key.data[0] == '{' && !memchr(key.data, ',', key.size) &&
            memcmp(key.data + key.size - strlen(end), end, strlen(end)) == 0;
 }
