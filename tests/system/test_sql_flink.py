@@ -7,7 +7,7 @@ import re
 
 import pytest
 from analytics.flink import expressions, product, queries, values
-from analytics.flink.engines import FAILED, Flink, Weir, is_same
+from analytics.flink.engines import FAILED, Flink, Refused, Weir, is_same
 
 DIFFERENCES = product.differences()
 EXPRESSIONS = expressions.listed("expressions.txt") + expressions.generated(120)
@@ -64,15 +64,21 @@ CASES = [(compare_expression, case) for case in EXPRESSIONS] + [(compare_query, 
 
 @pytest.mark.parametrize(("compare", "case"), CASES, ids=[case.weir for _, case in CASES])
 def test_a_result_is_flinks_or_its_difference_is_told(weir, flink, compare, case):
-    wrong, failed, warnings = compare(weir, flink, case)
     known = [DIFFERENCES[name] for name in case.differences]
+    if any(one.is_refused() for one in known):
+        with pytest.raises(Refused, match=re.escape(known[0].what)):
+            compare(weir, flink, case)
+        return
+    wrong, failed, warnings = compare(weir, flink, case)
     if case.differences == ["WIDENING"]:  # it has no warning, because every sum would get it
         wrong = [row for row in wrong if not is_widened(case.weir, *row)]
+    if case.differences == ["NO_RESULT"]:  # nor has this
+        wrong = [row for row in wrong if row[1] is not None]
     assert not wrong or any(one.warning() in warnings for one in known), wrong[:5]
     assert not failed or any(one.files == ["none"] or one.warning() in warnings for one in known), failed[:5]
 
 
-@pytest.mark.parametrize("name", [name for name, one in DIFFERENCES.items() if one.engine == "Flink"])
+@pytest.mark.parametrize("name", [name for name, one in DIFFERENCES.items() if one.engine == "Flink" and not one.is_refused()])
 def test_a_listed_difference_exists(weir, flink, name):
     assert any(any(compare(weir, flink, case)[:2]) for compare, case in CASES if case.differences == [name])
 

@@ -277,8 +277,8 @@ SHARDS = {  # records as (arrival, shard, event time); a clause; when the first 
 def test_shards(replay, case):
     records, clause, closes = SHARDS[case]
     for until, rows in ((closes - 0.001, []), (closes, [(sum(t < 10 for _, _, t in records),)])):
-        lines = [{"at": stamp(at), **shard, "data": {"t": stamp(t)}} for at, shard, t in records if at <= until]
-        assert replay(COUNT, [*lines, {"until": stamp(until)}], clause) == (rows, 0)
+        lines = [{"at": stamp(100 + at), **shard, "data": {"t": stamp(t)}} for at, shard, t in records if at <= until]
+        assert replay(COUNT, [*lines, {"until": stamp(100 + until)}], clause) == (rows, 0)
 
 
 def test_a_sorted_file_gives_the_same_rows_in_any_shards_and_tasks(cluster, tmp_path):

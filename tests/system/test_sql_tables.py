@@ -14,6 +14,7 @@ COLUMNS = "k STRING, rate INT, ts TIMESTAMP(3), WATERMARK FOR ts AS ts - INTERVA
 RANK = "ROW_NUMBER() OVER (PARTITION BY k ORDER BY ts DESC)"
 LOG = f"CREATE TABLE rates ({COLUMNS});"
 KEYED = f"CREATE TABLE rates ({COLUMNS}, PRIMARY KEY (k) NOT ENFORCED);"
+LAG = 1000  # seconds, so that no record is from the future
 TABLES = {
     "key": (KEYED, "rates"),
     "view of a key": (KEYED + "CREATE VIEW v AS SELECT ts, rate, k FROM rates;", "v"),
@@ -27,11 +28,11 @@ def at(seconds):
 
 
 def rate(arrival, time, value, k="a", **more):
-    return {"at": at(arrival), "input": "rates", "key": k, "data": {"k": k, "rate": value, "ts": at(time), **more}}
+    return {"at": at(LAG + arrival), "input": "rates", "key": k, "data": {"k": k, "rate": value, "ts": at(time), **more}}
 
 
 def order(arrival, time, k="a"):
-    return {"at": at(arrival), "input": "orders", "key": "o", "data": {"id": arrival, "k": k, "ts": at(time)}}
+    return {"at": at(LAG + arrival), "input": "orders", "key": "o", "data": {"id": arrival, "k": k, "ts": at(time)}}
 
 
 def joined(time, table="rates", kind="LEFT"):
@@ -74,7 +75,7 @@ def test_each_row_gets_the_version_of_its_time(replay, table, time, kind):
 
 @pytest.mark.main
 def test_a_quiet_table_holds_nothing_back(replay):
-    sql, orders = f"{ORDERS}{KEYED} SELECT o.id, r.rate {joined('o.ts')}", [order(1, 100), order(2, 200), {"until": at(60)}]
+    sql, orders = f"{ORDERS}{KEYED} SELECT o.id, r.rate {joined('o.ts')}", [order(1, 100), order(2, 200), {"until": at(LAG + 60)}]
     assert replay(sql, rate(0, 0, 7), *orders) == [(1, 7)]
     assert replay(sql, *orders) == [(1, None)]
     assert replay(sql.replace("SECOND, PRIMARY", "SECOND IDLE NONE, PRIMARY"), rate(0, 0, 7), *orders) == []

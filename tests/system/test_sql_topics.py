@@ -123,7 +123,7 @@ def test_windows_go_by_the_create_time(sql):
     tumble = "SELECT COUNT(*) FROM TABLE(TUMBLE(TABLE t, DESCRIPTOR({}), INTERVAL '1' HOUR)) GROUP BY window_start, window_end"
     for text in (flink(topic, "n INT, ts TIMESTAMP(3) METADATA FROM 'timestamp', WATERMARK FOR ts AS ts") + tumble.format("ts"),
                  flink(topic, "n INT") + tumble.format("`$rowtime`"),
-                 ksqldb(topic, "n INT") + "SELECT COUNT(*) FROM t WINDOW TUMBLING (SIZE 1 HOUR) GROUP BY 1 = 1 EMIT FINAL"):
+                 ksqldb(topic, "n INT") + "SELECT COUNT(*) FROM t WINDOW TUMBLING (SIZE 1 HOUR, GRACE PERIOD 5 SECONDS) GROUP BY 1 = 1 EMIT FINAL"):
         assert sql.rows(text) == [(1,), (2,), (3,)], text
 
 
@@ -131,7 +131,7 @@ def test_a_quiet_topic_closes_ksqldbs_window(sql):
     now = int(time.time() * 1000) // 1000 * 1000
     topic = sql.topic(("k", {"n": 1}, {"timestamp": now + 1000}), ("k", {"n": 2}, {"timestamp": now}))
     name = sql.start(ksqldb(topic, "k STRING KEY, n INT") + """CREATE TABLE o WITH (KAFKA_TOPIC = 'OUT') AS
-                     SELECT k, SUM(n) AS n FROM t WINDOW TUMBLING (SIZE 1 SECOND) GROUP BY k;""")
+                     SELECT k, SUM(n) AS n FROM t WINDOW TUMBLING (SIZE 1 SECOND, GRACE PERIOD 5 SECONDS) GROUP BY k;""")
     assert sql.written(name, 2) == [{"k": "k", "n": 2}, {"k": "k", "n": 1}]
 
 

@@ -197,6 +197,10 @@ static void code_body(struct codec *c, void *object)
     }
     OPTIONAL_NUMBER(c, "keeps_standard", body->keeps_standard);
     OPTIONAL_TEXT(c, "forms", body->forms);
+    OPTIONAL_NUMBER(c, "is_old_text", body->is_old_text);
+    if (!c->out || body->revision >= SQL_RULES_9) { /* the controllers know a new writer by it */
+        NUMBER(c, "clock_resets", body->clock_resets);
+    }
     OPTIONAL_NUMBER(c, "loss_version", body->loss_version);
     OPTIONAL_NUMBER(c, "repeats_version", body->repeats_version);
     OPTIONAL_NUMBER(c, "lossless_ms", body->lossless_ms);

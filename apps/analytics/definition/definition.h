@@ -88,6 +88,8 @@ struct definition_body {
     bool reads_keys;          /* the opposite of plan_given.is_of_1_2; always from SQL_RULES_9 on */
     bool keeps_standard;      /* as in plan_given */
     struct bytes forms;       /* likewise */
+    bool is_old_text;         /* likewise */
+    uint32_t clock_resets;    /* likewise */
     uint32_t loss_version;    /* for reports: the last one that has lost state; 0: none */
     uint32_t repeats_version; /* the last one for which the user has accepted repeated results */
     int64_t lossless_ms;      /* when its update was found to lose no state; 0: it may lose some */

@@ -11,5 +11,7 @@ static inline struct plan_given definition_given(const struct definition_body *b
                                .is_of_1_2 = !body->reads_keys,
                                .keeps_standard = body->keeps_standard,
                                .forms = body->forms,
+                               .is_old_text = body->is_old_text,
+                               .clock_resets = body->clock_resets,
                                .rules = definition_rules(body)};
 }

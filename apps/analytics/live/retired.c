@@ -51,7 +51,7 @@ static uint32_t retired_clock(const struct shape *shape, uint32_t columns)
     uint32_t sum = shape->clocks + (shape->clock_count > 1 ? shape->withins : 0);
     if (input && !watermark_side_at(shape->clock, 1)) {
         const int64_t limits[] = {input->idle_ms, input->future_ms};
-        sum = crc32c(input->time_sum, limits, sizeof(limits));
+        sum = crc32c(input->time_sum + shape->clock->flow->clock_resets, limits, sizeof(limits));
     }
     sum += depends_on_rows ? shape->gates + shape->holders : 0;
     return (sum + shape->front + columns) | 1;

@@ -269,7 +269,9 @@ static void add_operator(struct shape *shape, const struct shape_side *side, str
 {
     const char *name = op->kind->name;
     int64_t reach = operator_reach(op, side->now_ms);
-    uint32_t sum = crc32c(crc32c(op->time_sum, name, strlen(name)), &reach, sizeof(reach));
+    uint32_t sum = crc32c(
+        crc32c(op->time_sum + (op->sets_time ? op->flow->clock_resets : 0), name, strlen(name)),
+        &reach, sizeof(reach));
     bool holds = holds_rows(op);
     shape->has_union |= op->is_union;
     add_branches(shape, &side->lineages[op->number], flags);
@@ -282,7 +284,7 @@ static void add_operator(struct shape *shape, const struct shape_side *side, str
         shape->clock = op;
     }
     if (op->sets_time) {
-        shape->clocks += op->time_sum;
+        shape->clocks += op->time_sum + op->flow->clock_resets;
         shape->clock_count += is_clock(op);
         shape->withins += sum;
         shape->within_ms += reach;

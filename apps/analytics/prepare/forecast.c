@@ -8,6 +8,7 @@
 #include "apps/analytics/snapshots/snapshots.h"
 #include "base/minmax.h"
 #include "lib/sql/operator/lineage.h"
+#include "lib/sql/operator/stall.h"
 #include "lib/sql/plan/partition.h"
 #include "lib/sql/task/task.h"
 
@@ -344,6 +345,21 @@ static void list_fates(const struct outlook *o, struct forecast *out)
     }
 }
 
+/* Whether FUTURE gets shorter for a watermark that could be ahead of arrival time. */
+static bool limits_future(const struct plan_diff *diff)
+{
+    const struct op *old = shape_find(diff->before.plan, shape_is_watermark);
+    const struct op *own = shape_find(diff->after.plan, shape_is_watermark);
+    bool limits = false;
+    for (unsigned i = 0; old && own && watermark_side_at(old, i) && watermark_side_at(own, i);
+         i++) {
+        int64_t before = watermark_side_at(old, i)->future_ms,
+                after = watermark_side_at(own, i)->future_ms;
+        limits |= after > 0 && (before == 0 || (before > after && old->flow->rules < SQL_RULES_9));
+    }
+    return limits;
+}
+
 enum weir_status forecast_update(const struct preparation *p, const struct definition_body *body,
                                  struct plan_diff *diff, struct forecast *out,
                                  struct weir_error *error)
@@ -367,6 +383,10 @@ enum weir_status forecast_update(const struct preparation *p, const struct defin
     }
     if (!o.has_snapshots && may_keep && diff->before.plan->has_state) {
         (void)fetch_inputs(&o, &(struct weir_error){0}); /* only for warnings */
+    }
+    if (p->plan->rules >= SQL_RULES_9 &&
+        (strstr(o.report.trouble, CLOCK_AHEAD_CAUSE) || limits_future(diff))) {
+        p->plan->flow.clock_resets++; /* so its windows are drained, and start anew */
     }
     diff->after.expired = expired_inputs(&o);
     o.leaves_age_to_worker = diff->after.expired != 0 && o.is_stopped && o.report.from_ms == 0;

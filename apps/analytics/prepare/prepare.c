@@ -112,12 +112,15 @@ static struct plan *plan_stored(const struct definition_body *body)
     return body->sql.size > 0 ? plan_new(body->sql, &given, &(struct sql_errors){0}) : NULL;
 }
 
-struct plan_given definition_next_given(const struct definition_body *old, struct arena *arena)
+struct plan_given definition_next_given(const struct definition_body *old, bool is_upgrade,
+                                        struct arena *arena)
 {
     struct plan *before = definition_has_old_rules(old) ? plan_stored(old) : NULL;
-    const struct plan_given given = {.keeps_standard = old->keeps_standard ||
-                                                       (before && before->is_select_standard),
-                                     .forms = before ? plan_forms(before, arena) : old->forms};
+    const struct plan_given given = {
+        .keeps_standard = old->keeps_standard || (before && before->is_select_standard),
+        .is_old_text = is_upgrade && (old->is_old_text || definition_has_old_rules(old)),
+        .clock_resets = old->clock_resets,
+        .forms = before ? plan_forms(before, arena) : old->forms};
     plan_free(before);
     return given;
 }
@@ -325,6 +328,7 @@ enum weir_status definition_prepare(const struct preparation *p, struct definiti
         body->reads_keys = true;
         body->keeps_standard = plan->keeps_standard;
         body->forms = plan_forms(plan, &plan->arena);
+        body->is_old_text = plan->is_old_text;
     }
     struct plan *before = plan_stored(p->old);
     status = plan->arena.failed                    ? call_lacks_memory(error)
@@ -340,6 +344,7 @@ enum weir_status definition_prepare(const struct preparation *p, struct definiti
         status = compare_rules(p, before, out, error);
     }
     plan_free(before);
+    body->clock_resets = plan->flow.clock_resets;
     set_consents(p, out, body);
     return status;
 }

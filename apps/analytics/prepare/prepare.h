@@ -62,7 +62,8 @@ struct forecast {
 
 /* For planning the text that will replace that of `old`, under the newest rules. It borrows from `old` and from
  * the arena, which may fail. Pure. */
-struct plan_given definition_next_given(const struct definition_body *old, struct arena *arena);
+struct plan_given definition_next_given(const struct definition_body *old, bool is_upgrade,
+                                        struct arena *arena);
 
 /* INVALID: p->plan would begin to hold a table of which rows may have expired, and that is not accepted. `body` says
  * where it starts. `before`, which may be NULL, is the plan whose tables it takes over. */

@@ -95,7 +95,7 @@ void request_compile(struct request *request)
     /* A start, or a change of the configuration alone, must work during an upgrade too. */
     const bool keeps_text = old.sql.size > 0 && bytes_equal(sql, old.sql);
     const struct plan_given given =
-        keeps_text ? definition_given(&old) : definition_next_given(&old, &request->arena);
+        keeps_text ? definition_given(&old) : definition_next_given(&old, false, &request->arena);
     struct plan *plan = request->arena.failed ? NULL : plan_new(sql, &given, &errors);
     if (plan != NULL) {
         prepare(request, &old, plan);

@@ -103,7 +103,7 @@ static bool correct_with_plan(struct server *server, struct candidate *c, struct
 static bool correct_candidate(struct server *server, struct candidate *c, struct app_verdict *out)
 {
     AUTO(arena_release) struct arena arena = {0};
-    const struct plan_given given = definition_next_given(&c->old, &arena);
+    const struct plan_given given = definition_next_given(&c->old, true, &arena);
     struct sql_errors errors = {0};
     struct plan *plan = arena.failed ? NULL : plan_new(c->old.sql, &given, &errors);
     if (errors.count > 0) {

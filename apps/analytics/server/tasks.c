@@ -325,13 +325,14 @@ static bool keeps_stale_rows(const struct plan *plan, char out[DEFINITION_TROUBL
 }
 
 /* The task itself advances, so nothing else shows it. A stall keeps its first text, for the log. */
-static void report_stall(struct run *run)
+static void report_stall(struct run *run, int64_t time_ms)
 {
     const struct plan *plan = run->text.plan;
     char text[DEFINITION_TROUBLE_BYTES] = "";
     bool is_stalled = false;
     for (size_t i = 0; i < plan->operator_count && !is_stalled; i++) {
-        is_stalled = watermark_is_stalled(plan->operators[i], text, sizeof(text));
+        is_stalled = clock_is_ahead(plan->operators[i], time_ms, text, sizeof(text)) ||
+                     watermark_is_stalled(plan->operators[i], text, sizeof(text));
     }
     if ((!is_stalled || !run->is_stalled) && run->counts.waiting[0] == '\0') {
         const char *warning = is_stalled ? "" : repeats_warning(run->runner);
@@ -378,7 +379,7 @@ static bool on_position(void *context, int64_t time_ms)
     if (!run_snapshot(run, &former)) {
         return false;
     }
-    report_stall(run);
+    report_stall(run, time_ms);
     sync_with_keeper(runner, runner->view.app.next.number != 0 || runner->view.is_paused ||
                                  runner->view.is_settling);
     return true;

@@ -155,7 +155,7 @@ static int make_body(struct program *program, const struct sql_source *source,
 {
     AUTO(table_files_release) struct table_files tables = {0};
     AUTO(arena_release) struct arena arena = {0};
-    const struct plan_given given = definition_next_given(old, &arena);
+    const struct plan_given given = definition_next_given(old, draft->is_upgrade, &arena);
     if (arena.failed) {
         return program_fail(program, WEIR_NO_MEMORY, "out of memory");
     }

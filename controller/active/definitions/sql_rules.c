@@ -48,15 +48,17 @@ static bool only_corrects(const struct controller *c, const Weir__DefinitionCont
            bytes_equal(sql_member(old, "registry"), sql_member(body, "registry"));
 }
 
-/* The weirctl of 1.3 writes a definition back without the members that it does not know. */
+/* The weirctl of 1.3 writes a definition back without the members that it does not know. Later ones
+ * always write "clock_resets". */
 static bool drops_dialect(const struct controller *c, const Weir__DefinitionControl *in,
                           const struct node *body, struct arena *arena)
 {
     const struct node *old =
         sql_json(definition_body(c, SQL_KIND, in->definition->name, arena, NULL), arena);
     return in->action == WEIR__DEFINITION_CONTROL__ACTION__UPDATE &&
-           (sql_number(old, "keeps_standard", arena) > sql_number(body, "keeps_standard", arena) ||
-            sql_member(old, "forms").size > sql_member(body, "forms").size) &&
+           sql_member(body, "clock_resets").size == 0 &&
+           (sql_member(old, "forms").size | sql_number(old, "keeps_standard", arena) |
+            sql_number(old, "is_old_text", arena) | sql_number(old, "clock_resets", arena)) != 0 &&
            bytes_equal(sql_member(old, "sql"), sql_member(body, "sql"));
 }
 
@@ -90,7 +92,7 @@ enum status sql_rules_check(struct controller *c, enum rpc_role caller,
     if (is_newest && drops_dialect(c, in, body, &arena)) {
         return error_set(
             error, STATUS_UNSUPPORTED,
-            "this would change the application's dialect or the form of its outputs: use the weirctl of 2.0");
+            "this would change the application's dialect, its limits or the form of its outputs: use the weirctl of 2.0");
     }
     if (is_newest && !command_version_is_known(c, COMMAND_VERSION_9)) {
         return error_set(

@@ -23,7 +23,7 @@ static struct sides run_sides(struct expression *e, const struct rows *rows)
 static void check(struct expression *e, const struct rows *rows, size_t r, bool overflows)
 {
     if (overflows && !e->own.nulls[r]) {
-        fault_set(rows, r, e, FAULT_OVERFLOW);
+        expression_fail(e, rows, r, FAULT_OVERFLOW);
     }
 }
 
@@ -127,7 +127,7 @@ void run_divide(struct expression *e, const struct rows *rows)
             fault = isfinite(out->number) ? FAULT_NONE : FAULT_OVERFLOW;
         }
         if (fault != FAULT_NONE) {
-            fault_set(rows, r, e, fault);
+            expression_fail(e, rows, r, fault);
         }
     }
 }

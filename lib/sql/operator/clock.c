@@ -1,6 +1,10 @@
 /* Clocks in the middle of a plan, whose rows come from an input with a WATERMARK. Like the watermark,
  * they pass on a row that is behind them, and their followers decide whether it is late. */
+#include <stdio.h>
+
 #include "lib/sql/operator/internal.h"
+#include "lib/sql/operator/stall.h"
+#include "lib/sql/operator/standard.h"
 
 /* Otherwise only rows advance their time, and the results that are due would seem to be stragglers. */
 static void advance_followers(const struct op *clock, int64_t now)
@@ -42,4 +46,33 @@ bool clock_emit(struct op *clock, struct batch *row, int64_t now)
     row->count = 1;
     output_flush(clock, row);
     return !clock_enter(clock).is_late;
+}
+
+void clock_check(struct flow_fault *fault, int64_t time, int64_t ahead_ms)
+{
+    int64_t arrival = batch_time(fault->batch, fault->row);
+    if (fault->fault == FAULT_NONE && ahead_ms > 0 && time > arrival + ahead_ms) {
+        fault->fault = FAULT_INVALID_ARGUMENT;
+        fault->ahead_ms = time - arrival;
+    }
+}
+
+bool clock_is_ahead(struct op *op, int64_t now, char *out, size_t size)
+{
+    bool is_wrong = op->expects_past && (op->ahead_ms > 0 || op->flow->has_late_rows);
+    for (unsigned i = 0; watermark_side_at(op, i); i++) {
+        is_wrong = (i == 0 || is_wrong) && watermark_side_at(op, i)->ahead_ms > 0;
+    }
+    if (!is_wrong || op->flow->rules < SQL_RULES_9) {
+        return false;
+    }
+    struct progress progress = {0};
+    (void)op->kind->since(op, &progress);
+    if (progress.low <= now + op->ahead_ms + CLOCK_SKEW_MS) {
+        return false;
+    }
+    (void)snprintf(out, size,
+                   CLOCK_AHEAD_CAUSE ", so correct rows are late: weirctl sql update, with the "
+                                     "same SQL, brings it back");
+    return true;
 }

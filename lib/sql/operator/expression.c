@@ -35,6 +35,15 @@ void fault_set(const struct rows *rows, size_t row, const struct expression *e, 
     }
 }
 
+void expression_fail(struct expression *e, const struct rows *rows, size_t row, enum fault fault)
+{
+    if (e->null_faults >> fault & 1) {
+        e->own.nulls[row] = true;
+    } else {
+        fault_set(rows, row, e, fault);
+    }
+}
+
 const char *fault_name(enum fault fault)
 {
     static const char *const names[] = {[FAULT_NONE] = "",
@@ -42,6 +51,7 @@ const char *fault_name(enum fault fault)
                                         [FAULT_OVERFLOW] = "OVERFLOW",
                                         [FAULT_INVALID_ARGUMENT] = "INVALID_ARGUMENT",
                                         [FAULT_LATE_ROW] = "LATE_ROW",
+                                        [FAULT_FUTURE] = "INVALID_ARGUMENT",
                                         [FAULT_STEPS] = "INVALID_ARGUMENT",
                                         [FAULT_UNNEST] = "INVALID_ARGUMENT",
                                         [FAULT_TEXT] = "OVERFLOW",
@@ -108,11 +118,11 @@ static inline void run_each(struct expression *e, const struct rows *rows, scala
         enum fault fault = scalar.is_null ? FAULT_NONE
                            : is_metered   ? call_metered(run, &scalar, arguments, count, out)
                                           : run(&scalar, arguments, out);
+        e->own.nulls[r] = scalar.is_null;
         if (fault != FAULT_NONE) {
             *out = (union cell){.exact = {0, 0}}; /* others go on with it */
-            fault_set(rows, r, e, fault);
+            expression_fail(e, rows, r, fault);
         }
-        e->own.nulls[r] = scalar.is_null;
     }
     if (budget_is_void(&faults->budget)) {
         memset(faults->kinds, (int)faults->budget.excess, rows->batch->count);

@@ -17,6 +17,7 @@ enum fault {
     FAULT_TEXT,         /* beyond ROW_TEXT_MAX or VALUE_TEXT_MAX */
     FAULT_LIST,         /* LISTAGG or ARRAY_AGG beyond STRING_LENGTH_MAX */
     FAULT_BACKTRACKING, /* beyond the limits of pattern.c */
+    FAULT_FUTURE,       /* of AS ROWTIME: see op.ahead_ms */
     FAULT_MEMORY,       /* ends the application */
 };
 
@@ -111,6 +112,7 @@ struct expression {
     int64_t parameter; /* what `run` makes of it */
     scalar_fn *scalar;
     enum sql_rules rules; /* whose limits `scalar` has */
+    unsigned null_faults; /* a bit for each fault that makes the result NULL instead */
     struct arena *lifetime;
     void *memory;
     struct column *result; /* a column's own is the batch's */
@@ -138,6 +140,8 @@ void fault_describe(const struct expression *e, const struct batch *batch, size_
                     char out[FAULT_TEXT_BYTES]);
 
 void fault_set(const struct rows *rows, size_t row, const struct expression *e, enum fault fault);
+/* The same, unless that fault makes the result of `e` NULL. */
+void expression_fail(struct expression *e, const struct rows *rows, size_t row, enum fault fault);
 const char *fault_name(enum fault fault);
 
 /* Operators. Of arithmetic both arguments have the type of the result, but for `*` of DECIMAL, whose
@@ -208,3 +212,5 @@ enum { DOUBLE_TEXT_MAX = 24 };
 
 /* Seconds since 1970: a DOUBLE to a TIMESTAMP, and a TIMESTAMP to a BIGINT. */
 scalar_fn scalar_from_seconds, scalar_to_seconds;
+/* GREATEST (parameter 1) or LEAST (-1) of two values, which skips a NULL as ksqlDB does. */
+expression_fn run_extreme;

@@ -73,6 +73,8 @@ static inline void operator_note_late(struct op *op)
  * one aside, and puts it back into flow.straggler when it has handled the rows. */
 struct straggler clock_enter(struct op *clock);
 void clock_reject(struct op *clock, struct straggler *outer, const struct flow_fault *fault);
+/* Sets `fault`, unless it is set, if `time` is more than `ahead_ms` after its row's arrival. 0: never. */
+void clock_check(struct flow_fault *fault, int64_t time, int64_t ahead_ms);
 /* Emits the first row of the batch, as a straggler if it is before `now`. False: it is late. */
 bool clock_emit(struct op *clock, struct batch *row, int64_t now);
 

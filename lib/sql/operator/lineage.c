@@ -135,7 +135,8 @@ void lineage_expressions(struct lineage *l, unsigned side, struct expression *co
 void lineage_clock(struct lineage *l, unsigned side, const struct expression *time)
 {
     const struct column_lineage value = evaluate(l, &l->in[side], time);
-    l->times[side] = value.hash + (value.is_from_table ? l->in[side].tables : 0);
+    l->times[side] =
+        value.hash + l->plan->clock_resets + (value.is_from_table ? l->in[side].tables : 0);
     sign(l, l->times[side]);
 }
 

@@ -79,6 +79,7 @@ struct lineage_plan {
         struct row_lineage rows;
     } * tables;
     uint64_t shapes[UINT8_MAX + 1]; /* hashes, by the number in type_json() */
+    uint32_t clock_resets;          /* as in plan_given */
     bool counts_delays;             /* see lineage_delay() */
 };
 

@@ -211,6 +211,20 @@ void run_coalesce(struct expression *e, const struct rows *rows)
     }
 }
 
+void run_extreme(struct expression *e, const struct rows *rows)
+{
+    const struct column *a = expression_run(e->arguments[0], rows);
+    const struct column *b = expression_run(e->arguments[1], rows);
+    EACH_ROW(rows, r)
+    {
+        bool is_b =
+            a->nulls[r] ||
+            (!b->nulls[r] && cell_compare(e->type, b->cells[r], a->cells[r]) * e->parameter > 0);
+        e->own.cells[r] = (is_b ? b : a)->cells[r];
+        e->own.nulls[r] = a->nulls[r] && b->nulls[r];
+    }
+}
+
 void run_null_if(struct expression *e, const struct rows *rows)
 {
     const struct expression *value = e->memory;

@@ -186,7 +186,7 @@ struct project {
     const struct column *room; /* for those of `out` */
 };
 
-/* Rows whose time is before that of the row before. */
+/* Rows whose time is before that of the row before, or too far ahead. */
 static void refuse_late(struct project *project, const struct rows *rows,
                         const struct column *times)
 {
@@ -195,6 +195,9 @@ static void refuse_late(struct project *project, const struct rows *rows,
         int64_t time = times->cells[r].integer;
         if (times->nulls[r]) {
             fault_set(rows, r, project->columns[COLUMN_TIME], FAULT_INVALID_ARGUMENT);
+        } else if (project->op.ahead_ms > 0 &&
+                   time > batch_time(rows->batch, r) + project->op.ahead_ms) {
+            fault_set(rows, r, project->columns[COLUMN_TIME], FAULT_FUTURE);
         } else if (project->op.gets_stragglers) {
             continue; /* see emit_each() */
         } else if (time < project->last && rows->faults->kinds[r] == FAULT_NONE) {

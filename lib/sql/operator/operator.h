@@ -29,6 +29,9 @@ struct table_options;
 #define REACH_OF_ROWS_MS   MS_DAY
 #define REACH_OF_VALUES_MS MS_HOUR
 
+/* How far an event time may be ahead of its row's arrival, unless the text says otherwise. */
+#define CLOCK_SKEW_MS (30 * MS_SECOND)
+
 /* A row that failed, for the error stream. */
 struct flow_fault {
     const struct op *at;
@@ -82,9 +85,11 @@ struct flow {
     struct scratch *scratch; /* for windows that need more; NULL: they fail */
     bool failed;             /* it cannot go on, because of `reason` */
     char reason[256];
-    bool is_complete; /* a LIMIT was reached: no further row will be emitted */
-    bool has_runs;    /* see operator_takes_runs() */
-    int64_t now;      /* where rows come one by one: the time of arrival that is being handled */
+    bool is_complete;      /* a LIMIT was reached: no further row will be emitted */
+    bool has_late_rows;    /* since the task started */
+    uint32_t clock_resets; /* as in plan_given */
+    bool has_runs;         /* see operator_takes_runs() */
+    int64_t now; /* where rows come one by one: the time of arrival that is being handled */
     struct shard_range shard; /* and where the record is from */
     struct straggler straggler;
     /* The rows that are pushed now have records that an op.predecessor still held. */
@@ -211,6 +216,9 @@ struct op {
     bool awaits_partners;     /* an outer join with a time bound */
     bool waits_for_time;      /* once it was told a time, rows of that time make it give none */
     bool follows_holder; /* some operator before it emits rows by time, and is not told first */
+    /* Of AS ROWTIME or WITHIN: */
+    bool expects_past; /* its times are not meant to be ahead of arrival */
+    int64_t ahead_ms;  /* how far they may be; 0: any */
     /* The planner's, of a stream: */
     bool has_row_times;       /* not all of its rows have the end of a window as their time */
     const struct op *clock;   /* who set the times of its rows; NULL: they are times of arrival */

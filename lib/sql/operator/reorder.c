@@ -174,16 +174,18 @@ static void within_rows(struct op *op, unsigned side, const struct rows *rows)
     {
         struct flow_fault fault = {
             .at = op, .where = w->terms[0].value, .batch = rows->batch, .row = r};
+        int64_t time = terms[0]->cells[r].integer, arrival = batch_time(rows->batch, r);
         reorder_check(&w->reorder, terms[0], &fault);
+        clock_check(&fault, time, op->ahead_ms);
         if (fault.fault != FAULT_NONE) {
             clock_reject(op, &outer, &fault);
             continue;
         }
-        int64_t time = terms[0]->cells[r].integer;
         row_encode(reorder_begin(&w->reorder, time), w->outlet.types, rows->batch, r);
         sort_terms_encode(&w->reorder.rows.key, w->terms + 1, w->count - 1, terms + 1, r);
-        reorder_add(&w->reorder, time, batch_time(rows->batch, r), w->count > 1);
-        raise_watermark(w, time_earlier(w->reorder.latest - within_ms, limit));
+        reorder_add(&w->reorder, time, arrival, w->count > 1);
+        time = op->ahead_ms > 0 ? time_earlier(w->reorder.latest, arrival) : w->reorder.latest;
+        raise_watermark(w, time_earlier(time - within_ms, limit));
     }
     op->flow->straggler = outer;
 }

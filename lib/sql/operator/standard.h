@@ -15,7 +15,8 @@ struct watermark_side {
     uint32_t time_sum;       /* a checksum of its text */
     int64_t lateness_ms;     /* its watermark is so far behind its latest event time */
     int64_t idle_ms;         /* of arrival time without a row, until it is idle; 0: never */
-    int64_t future_ms;       /* how far an event time may be ahead of its arrival; 0: any */
+    int64_t ahead_ms;        /* how far an event time may be ahead of its arrival; 0: any */
+    int64_t future_ms;       /* as in struct event_time, to compare texts */
     struct op *next;         /* gets its rows, as side 0 */
     /* It only holds the watermark back, until it is idle. Its rows are neither kept nor passed on. */
     bool is_table;
@@ -25,7 +26,9 @@ struct watermark_side {
  * their ROWTIME, and drives the time of the operators with `follows_watermark`.
  *
  * The watermark is the lowest of those of the sides that are not idle. When all are idle, it advances
- * at the speed of arrival time. Rows without a time or too far ahead go to the error stream.
+ * at the speed of arrival time. Rows without a time or too far ahead go to the error stream. From
+ * SQL_RULES_9 on, a side with `ahead_ms` counts as no further than arrival time, so a row that is
+ * a little ahead waits, and makes no other row late.
  *
  * A side follows its slowest shard (frontier.h), and a row before the watermark is a straggler. Under
  * SQL_RULES_1, a side follows its latest row, and a row before the watermark is late. */

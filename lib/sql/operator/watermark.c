@@ -18,6 +18,14 @@ static int64_t idle_from(const struct source *source)
     return source->side.idle_ms > 0 ? source->last_arrival + source->side.idle_ms : TIME_NEVER;
 }
 
+/* How far a row of this time has brought the source at the arrival time `now`. */
+static int64_t credited(const struct watermark *w, const struct source *source, int64_t time,
+                        int64_t now)
+{
+    bool is_limited = source->side.ahead_ms > 0 && w->op.flow->rules >= SQL_RULES_9;
+    return is_limited ? time_earlier(time, now) : time;
+}
+
 /* When all sources are idle: the watermark less arrival time, by the one that was active last. */
 static int64_t idle_offset(const struct watermark *w)
 {
@@ -25,7 +33,8 @@ static int64_t idle_offset(const struct watermark *w)
     for (const struct source *s = w->sources; s < w->sources + w->count; s++) {
         if (s->latest != INT64_MIN && !s->side.is_table && idle_from(s) > last) {
             last = idle_from(s);
-            offset = s->latest - s->side.lateness_ms - s->last_arrival;
+            offset =
+                credited(w, s, s->latest, s->last_arrival) - s->side.lateness_ms - s->last_arrival;
         }
     }
     return offset;
@@ -37,8 +46,8 @@ static int64_t lowest_of(const struct watermark *w, bool tables)
     int64_t lowest = TIME_NEVER;
     for (const struct source *s = w->sources; s < w->sources + w->count; s++) {
         if (s->side.is_table == tables && w->now < idle_from(s)) {
-            lowest =
-                time_earlier(lowest, time_before(s->frontier.reached.time, s->side.lateness_ms));
+            int64_t reached = credited(w, s, s->frontier.reached.time, w->now);
+            lowest = time_earlier(lowest, time_before(reached, s->side.lateness_ms));
         }
     }
     return lowest;
@@ -209,25 +218,40 @@ static void watermark_time(struct op *op, int64_t now)
     }
 }
 
+/* When arrival time lets a source that is ahead of it pass the event time `due`; else TIME_NEVER. */
+static int64_t catch_up_time(const struct watermark *w, const struct source *source, int64_t due)
+{
+    int64_t reached = source->frontier.reached.time;
+    if (due == TIME_NEVER || credited(w, source, reached, w->now) == reached) {
+        return TIME_NEVER;
+    }
+    due += source->side.lateness_ms + (source->side.is_table ? 0 : extra_delay(w));
+    return due > w->now && due <= reached ? due : TIME_NEVER;
+}
+
 static int64_t watermark_next(struct op *op)
 {
     const struct watermark *w = CONTAINER_OF(op, struct watermark, op);
+    if (!is_running(w)) {
+        return TIME_NEVER;
+    }
     int64_t next = TIME_NEVER;
-    bool is_idle = is_running(w);
-    for (size_t i = 0; i < w->count && is_running(w); i++) {
-        if (w->now < idle_from(&w->sources[i])) {
-            next = time_earlier(next, idle_from(&w->sources[i]));
-            next = time_earlier(next, w->sources[i].frontier.next);
-            is_idle &= w->sources[i].side.is_table;
+    bool is_idle = true, is_ahead = false;
+    for (const struct source *s = w->sources; s < w->sources + w->count; s++) {
+        if (w->now < idle_from(s)) {
+            next = time_earlier(next, time_earlier(idle_from(s), s->frontier.next));
+            is_idle &= s->side.is_table;
+            is_ahead |= s->frontier.reached.time > w->now;
         }
     }
-    int64_t due =
-        is_idle ? time_earlier(reorder_first(&w->reorder), followers_next(w)) : TIME_NEVER;
-    if (due == TIME_NEVER) {
-        return next;
-    }
+    int64_t due = is_idle || is_ahead ? time_earlier(reorder_first(&w->reorder), followers_next(w))
+                                      : TIME_NEVER;
     due = due > w->reorder.watermark ? due : w->reorder.watermark + 1;
-    if (due > time_earlier(lowest_of(w, true), watermark_limit(w))) {
+    for (const struct source *s = w->sources; is_ahead && s < w->sources + w->count; s++) {
+        next = time_earlier(next, catch_up_time(w, s, due));
+    }
+    if (!is_idle || due == TIME_NEVER ||
+        due > time_earlier(lowest_of(w, true), watermark_limit(w))) {
         return next;
     }
     due += extra_delay(w) - idle_offset(w); /* after an update, it may have passed */
@@ -282,13 +306,10 @@ static void watermark_rows(struct op *op, unsigned side, const struct rows *give
     {
         struct flow_fault fault = {
             .at = op, .where = source->side.time, .batch = rows.batch, .row = r};
-        int64_t time = times->cells[r].integer, future_ms = source->side.future_ms;
+        int64_t time = times->cells[r].integer;
         watermark_time(op, batch_time(rows.batch, r));
         reorder_check(&w->reorder, times, &fault);
-        if (fault.fault == FAULT_NONE && future_ms > 0 && time - w->now > future_ms) {
-            fault.fault = FAULT_INVALID_ARGUMENT;
-            fault.ahead_ms = time - w->now;
-        }
+        clock_check(&fault, time, source->side.ahead_ms);
         /* A late row ends idleness, too: else a source that has fallen behind stays late for ever. */
         if (fault.fault != FAULT_INVALID_ARGUMENT) {
             source->last_arrival = w->now;
@@ -394,7 +415,7 @@ static void watermark_describe(struct op *op, struct lineage *l)
         lineage_clock(l, i, side->time);
         lineage_delay(l, side->lateness_ms);
         lineage_delay(l, side->idle_ms);
-        lineage_delay(l, side->future_ms);
+        lineage_delay(l, side->ahead_ms);
     }
     for (unsigned i = 0; i < w->count; i++) {
         const struct watermark_side *side = &w->sources[i].side;
@@ -531,7 +552,7 @@ int64_t watermark_time_of(const struct op *op, unsigned side, const struct rows 
     int64_t time = times->cells[fault.row].integer, arrival = batch_time(rows->batch, fault.row);
     reorder_check(&w->reorder, times, &fault);
     bool is_good =
-        fault.fault == FAULT_NONE && (own->future_ms == 0 || time - arrival <= own->future_ms);
+        fault.fault == FAULT_NONE && (own->ahead_ms == 0 || time - arrival <= own->ahead_ms);
     return is_good && rows->faults->budget.excess == FAULT_NONE ? time : INT64_MIN;
 }
 

@@ -34,6 +34,7 @@ struct expression *convert_to(struct binder *binder, const struct node *node, st
     struct arena *arena = &binder->planner->plan->arena;
     struct expression *converted = plan_convert(binder->planner, e, type);
     if (converted && converted != e && converted->run && !converted->subject) {
+        call_allow_null(binder->planner, node, converted);
         converted->subject = (const char *)arena_copy(arena, bytes_of_string(what)).data;
     }
     return placed(node, converted);
@@ -180,6 +181,8 @@ struct expression *bind_node(struct binder *binder, const struct node *node)
             break;
         case NODE_CALL:
             e = bind_call(binder, node_in_dialect(binder->planner, node));
+            call_allow_null(binder->planner, node,
+                            e && (e->line == 0 || expression_converts(e)) ? e : NULL);
             break;
         case NODE_STAR:
         case NODE_QUERY:

@@ -22,6 +22,7 @@ struct expression *scalar_new(struct binder *binder, const struct node *node, st
         e->rules = binder->planner->plan->rules;
         e->line = node->place.line;
         e->column = node->place.column;
+        call_allow_null(binder->planner, node, e);
     }
     return e;
 }

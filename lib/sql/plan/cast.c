@@ -4,6 +4,10 @@
 
 struct type type_as_declared(const struct planner *planner, struct type type)
 {
+    if (follows_ksqldb(planner) && planner->plan->rules >= SQL_RULES_9 &&
+        type.kind == TYPE_VARCHAR && !type_is_json(type)) {
+        return type_string();
+    }
     return follows_flink(planner) ? type_unlimited(type) : type;
 }
 

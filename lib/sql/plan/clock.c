@@ -82,3 +82,47 @@ void query_name_arrival(const struct query *query, struct relation *result)
                                                             .is_hidden = true};
     }
 }
+
+/* ---- AS ROWTIME and WITHIN ---- */
+
+static bool mentions_rowtime(const struct binder *binder, const struct node *node)
+{
+    bool found = is_rowtime(binder, node);
+    for (size_t i = 0; !found && i < node->arguments.count; i++) {
+        found = mentions_rowtime(binder, node->arguments.list[i]);
+    }
+    return found;
+}
+
+/* The FUTURE clause of any input applies. A time that is rounded up or added to is meant to be ahead. */
+static void limit_clock(const struct planner *planner, const struct node *time, struct op *clock)
+{
+    const struct event_time *clause = &(struct event_time){0};
+    for (size_t i = 0; i < planner->plan->input_count; i++) {
+        clause = planner->inputs[i].event_time.has_future ? &planner->inputs[i].event_time : clause;
+    }
+    clock->expects_past = !is_among(time->name, " CEIL CEILING + ") &&
+                          !(clause->has_future && clause->future_ms == 0);
+    clock->ahead_ms =
+        clock->expects_past && is_new_text(planner) ? ahead_limit(planner, clause) : 0;
+}
+
+void query_check_clock(const struct query *query, struct op *clock)
+{
+    const struct node *time = query->select->within_ms > 0 ? query->order_nodes[0]
+                              : query->time_value          ? query->time
+                                                           : NULL;
+    if (!time || mentions_rowtime(&query->binder, time)) {
+        return;
+    }
+    if (!query->rows.own_time) {
+        limit_clock(query->planner, time, clock);
+        return;
+    }
+    /* A restart may take old records that were late for the first time as not late, which does no harm
+     * as long as nothing but that time decides how long they matter. */
+    plan_warn(
+        query->planner->plan, time->place,
+        "set event time once, before all windows, and use ROWTIME here",
+        "these rows already have an event time: after a restart, a record that was late for the first time may advance this one, and rows are then lost");
+}

@@ -255,6 +255,7 @@ static void take_option(struct connector *c, const struct table_option *option)
     }
     if (is_among(name, " json.ignore-parse-errors csv.ignore-parse-errors ")) {
         if (is_among(option->value, " true ")) {
+            c->table->format.nulls_misfits = c->planner->plan->rules >= SQL_RULES_9;
             plan_note_difference(c->planner, option->place, DIFFERENCE_BAD_FIELD);
         } else {
             warn_of_no_effect(c->planner, option);

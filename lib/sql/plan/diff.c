@@ -169,8 +169,11 @@ static bool trace(struct traced *t, struct diff_side *side, struct plan_diff *di
     struct arena *arena = &diff->arena;
     const struct plan *plan = side->plan;
     size_t count = plan->operator_count;
-    *t = (struct traced){
-        .side = side, .diff = diff, .lineage = {.arena = arena, .counts_delays = counts_delays}};
+    *t = (struct traced){.side = side,
+                         .diff = diff,
+                         .lineage = {.arena = arena,
+                                     .clock_resets = plan->flow.clock_resets,
+                                     .counts_delays = counts_delays}};
     side->lineages = t->lineage.operators = arena_take(arena, count * sizeof(struct lineage));
     t->lineage.tables = arena_take(arena, PLAN_INPUTS_MAX * sizeof(struct table_lineage));
     t->order = arena_take(arena, count * sizeof(struct op *));

@@ -2,7 +2,7 @@
 
 #include "lib/sql/plan/call.h"
 
-enum { NO_FILE = 0, FLINK_FILE = 1, KSQLDB_FILE = 2, PLAIN_FILE = 4, ANY_FILE = 7 };
+enum { NO_FILE = 0, FLINK_FILE = 1, KSQLDB_FILE = 2, PLAIN_FILE = 4, ANY_FILE = 7, REFUSED = 8 };
 
 static const struct {
     unsigned files;
@@ -14,17 +14,35 @@ static const struct {
 #undef DIFFERENCE
 };
 
-void plan_note_difference(const struct planner *planner, struct place place, enum difference which)
+void plan_note_difference(struct planner *planner, struct place place, enum difference which)
 {
     const struct sql_errors *told = &planner->plan->warnings;
     const struct script *script = planner->script;
     unsigned file = script->is_ksqldb ? KSQLDB_FILE : script->is_flink ? FLINK_FILE : PLAIN_FILE;
     bool is_due = follows_flink(planner) && (differences[which].files & file) != 0;
+    if (is_due && (differences[which].files & REFUSED) && is_new_text(planner)) {
+        plan_error(planner, place, differences[which].remedy, "%s", differences[which].text);
+        return;
+    }
     for (size_t i = 0; is_due && i < told->count; i++) {
         is_due = !strstr(told->list[i].text, differences[which].text);
     }
     if (is_due) {
         plan_warn(planner->plan, place, differences[which].remedy, "%s", differences[which].text);
+    }
+}
+
+void script_note_differences(struct planner *planner)
+{
+    const struct script *script = planner->script;
+    bool is_corrected = script->has_short_column || script->is_flink || script->is_ksqldb;
+    planner->plan->lacks_correction |=
+        script->has_misread_join || (is_corrected && planner->plan->rules < SQL_RULES_9);
+    if (script->changing_hint.line > 0 && is_new_text(planner)) {
+        plan_error(
+            planner, script->changing_hint,
+            "remove it; options belong in the table's WITH, or in CREATE TABLE t WITH (…) LIKE base",
+            "this hint changes results in Flink, and Weir cannot follow it");
     }
 }
 
@@ -211,7 +229,6 @@ void call_note_differences(const struct call *call)
     note_if(call,
             is_written(call, " ROUND ") && call->count == 2 && is_binary_fraction(type_at(call, 0)),
             DIFFERENCE_BINARY_HALF);
-    note_if(call, is_written(call, " GREATEST LEAST "), DIFFERENCE_GREATEST);
     note_text(call);
     note_time(call);
     note_nested(call);
@@ -219,19 +236,18 @@ void call_note_differences(const struct call *call)
 
 /* ---- others ---- */
 
-static void note_type(const struct planner *planner, struct place place, struct type type)
+static void note_type(struct planner *planner, struct place place, struct type type)
 {
     if (type_is_json(type)) {
         const struct json_shape *shape = &planner->script->shapes[type.precision];
         note_type(planner, place, shape->element);
         columns_note_differences(planner, shape->fields);
-    } else if (type_is_text(type) && type.length < STRING_LENGTH_MAX) {
-        plan_note_difference(planner, place,
-                             type.kind == TYPE_CHAR ? DIFFERENCE_PADDING : DIFFERENCE_LENGTH);
+    } else if (type.kind == TYPE_CHAR) {
+        plan_note_difference(planner, place, DIFFERENCE_PADDING);
     }
 }
 
-void columns_note_differences(const struct planner *planner, const struct definition *columns)
+void columns_note_differences(struct planner *planner, const struct definition *columns)
 {
     for (const struct definition *d = columns; d && plan_spend(planner, 1); d = d->next) {
         note_type(planner, d->place, d->type);
@@ -244,7 +260,7 @@ void columns_note_differences(const struct planner *planner, const struct defini
     }
 }
 
-void aggregate_note_differences(const struct planner *planner, const struct node *call,
+void aggregate_note_differences(struct planner *planner, const struct node *call,
                                 const struct aggregate *aggregate)
 {
     enum aggregate_kind kind = aggregate->kind;
@@ -264,11 +280,46 @@ void aggregate_note_differences(const struct planner *planner, const struct node
     }
 }
 
-void key_note_differences(const struct planner *planner, const struct select *select,
+void key_note_differences(struct planner *planner, const struct select *select,
                           const struct node *key)
 {
     bool is_named = key->kind == NODE_NAME;
     if (follows_ksqldb(planner) && !(is_named && mentions_name(select->where, key->name))) {
         plan_note_difference(planner, key->place, DIFFERENCE_NULL_KEY);
     }
+}
+
+/* Also through the names of inner queries. */
+static bool rounds_time(const struct binder *binder, const struct node *node)
+{
+    const struct visible *column =
+        node->kind == NODE_NAME ? name_resolve(binder, node, true) : NULL;
+    if (column && column->rising && column->rising->node) {
+        return rounds_time(column->rising->binder, column->rising->node);
+    }
+    return node->kind == NODE_CALL && is_among(node->name, " FLOOR CEIL CEILING CAST ");
+}
+
+void rounded_time_note_differences(const struct binder *binder, const struct node *term)
+{
+    const struct relation *rows = binder->relation;
+    if (binder->planner->has_event_time && rows->own_time && !rows->at_window_ends &&
+        rounds_time(binder, term)) {
+        plan_note_difference(binder->planner, term->place, DIFFERENCE_LATE_GROUP);
+    }
+}
+
+void call_allow_null(const struct planner *planner, const struct node *call, struct expression *e)
+{
+    const struct script *script = planner->script;
+    if (!e || !e->run || !planner->is_standard || planner->plan->rules < SQL_RULES_9 ||
+        !(script->is_flink || script->is_ksqldb) || is_among(call->name, " FROM_UNIXTIME ") ||
+        is_call(call, "FROM SECONDS")) {
+        return;
+    }
+    /* Flink's job fails at a CAST of bad text, and where it divides an integer by zero. */
+    bool is_cast = is_call(call, "CAST") && !call->is_built_in, is_whole = type_is_integer(e->type);
+    e->null_faults = (script->is_ksqldb || !is_cast ? 1U << FAULT_INVALID_ARGUMENT : 0) |
+                     (script->is_ksqldb || !is_whole ? 1U << FAULT_DIVIDE_BY_ZERO : 0) |
+                     (is_whole ? 0 : 1U << FAULT_OVERFLOW);
 }

@@ -50,6 +50,7 @@ static size_t take_inner_terms(struct query *query)
             terms->probes[i] = bind_probe(&rising);
             terms->includes_end |= rising.lags;
             note_time_use(&query->binder, rising.node);
+            rounded_time_note_differences(&query->binder, rising.node);
         }
         count += rising.kind != TERM_KEY;
         bare += rising.is_time;
@@ -115,6 +116,8 @@ bool query_bind_terms(struct query *query)
         }
         if (terms->kinds[i] == TERM_KEY) {
             key_note_differences(planner, query->select, node);
+        } else if (!has_window) {
+            rounded_time_note_differences(&binder, node);
         }
         timed += terms->kinds[i] != TERM_KEY;
         bare += terms->kinds[i] == TERM_TIMED && is_rowtime(&binder, node);

@@ -138,6 +138,24 @@ void input_declare(struct planner *planner, const struct statement *input)
     }
 }
 
+/* Of an input with ksqlDB's event time. A window emits once here, so ksqlDB's default would delay it by a day. */
+static void require_grace(struct planner *planner, const struct event_time *clause)
+{
+    static const char hint[] =
+        "say how late a record may be: WINDOW TUMBLING (SIZE 1 HOUR, GRACE PERIOD 1 MINUTE), or WITHIN 1 HOUR GRACE PERIOD 1 MINUTE";
+    const struct script *script = planner->script;
+    if (script->no_grace.line > 0 && is_new_text(planner)) {
+        if (planner->errors->count == 0) {
+            plan_error(
+                planner, script->no_grace, hint,
+                "this needs a GRACE PERIOD: ksqlDB counts a record that is up to 24 hours late, but here results wait for that period");
+        }
+    } else if (!clause->is_implicit && !script->has_grace) {
+        plan_warn(planner->plan, clause->time->place, hint,
+                  "without a GRACE PERIOD, a record that is out of order may be a LATE_ROW");
+    }
+}
+
 /* Behind the watermark, arrival time neither rises nor is it ROWTIME. */
 static bool read_sorted(struct planner *planner, struct input_rows *input, struct relation *out)
 {
@@ -150,12 +168,8 @@ static bool read_sorted(struct planner *planner, struct input_rows *input, struc
         !plan_add(planner, input->sorted = stream_op_new(&plan->arena, SIZE_MAX), true)) {
         return false;
     }
-    if (input->event_time.is_option && !input->event_time.is_implicit &&
-        !planner->script->has_grace) {
-        plan_warn(
-            plan, input->event_time.time->place,
-            "allow for it: WINDOW TUMBLING (SIZE 1 HOUR, GRACE PERIOD 1 MINUTE), or WITHIN 1 HOUR GRACE PERIOD 1 MINUTE",
-            "without a GRACE PERIOD, a record that is out of order may be a LATE_ROW");
+    if (input->event_time.is_option) {
+        require_grace(planner, &input->event_time);
     }
     column_note_read(planner, &input->rows.columns[input->time_column]);
     plan->needs_order = true;
@@ -276,6 +290,11 @@ static struct type *stored_types(struct planner *planner, const struct relation 
     return types;
 }
 
+int64_t ahead_limit(const struct planner *planner, const struct event_time *clause)
+{
+    return clause->has_future || !is_new_text(planner) ? clause->future_ms : CLOCK_SKEW_MS;
+}
+
 static bool add_side(struct planner *planner, size_t index, unsigned number, bool is_table)
 {
     struct plan *plan = planner->plan;
@@ -289,6 +308,7 @@ static bool add_side(struct planner *planner, size_t index, unsigned number, boo
         .time_sum = node_checksum(planner, 0, clause->time),
         .lateness_ms = clause->lateness_ms,
         .idle_ms = clause->idle_ms,
+        .ahead_ms = ahead_limit(planner, clause),
         .future_ms = clause->future_ms,
         .next = input->sorted,
         .is_table = is_table};

@@ -190,8 +190,6 @@ struct planner {
 /* As plan_new(). */
 struct plan *plan_try(struct plan_attempt *attempt, struct bytes code,
                       const struct plan_given *given, struct sql_errors *errors);
-struct plan *plan_under_old_rules(struct bytes code, const struct plan_given *given,
-                                  struct sql_errors *errors);
 /* False: a stored text runs without it. */
 bool correction_applies(struct planner *planner, enum correction which);
 
@@ -209,6 +207,15 @@ struct binder {
 };
 
 enum { EXPRESSIONS_MAX = 20000, GROUP_KEYS_MAX = 64, CALLS_MAX = 256, PROJECT_COLUMNS = 900 };
+
+/* Whether the text was not accepted by a release up to 1.3. */
+static inline bool is_new_text(const struct planner *planner)
+{
+    return planner->plan->rules >= SQL_RULES_9 && !planner->plan->is_old_text;
+}
+
+/* How far an event time may be ahead of its arrival; 0: any. */
+int64_t ahead_limit(const struct planner *planner, const struct event_time *clause);
 
 /* Where ksqlDB and Flink disagree, whether the present statement has ksqlDB's meaning. */
 static inline bool follows_ksqldb(const struct planner *planner)

@@ -55,6 +55,7 @@ static struct record_column *columns_of(struct planner *planner, const struct st
             .is_instant = d->is_instant,
             .is_debezium_time = s->format.is_debezium &&
                                 (d->type.kind == TYPE_TIMESTAMP || type_is_nested(d->type)),
+            .nulls_misfits = s->format.nulls_misfits,
             .path = d->mapping,
             .part = d->part,
             .part_name = d->part_name,
@@ -123,6 +124,7 @@ static void add_fields(struct planner *planner, struct plan_stream *stream, bool
                 .takes_epoch = d->type.kind == TYPE_TIMESTAMP,
                 .is_debezium_time =
                     is_debezium && (d->type.kind == TYPE_TIMESTAMP || type_is_nested(d->type)),
+                .nulls_misfits = row->nulls_misfits,
                 .reading = row->reading,
                 .shapes = row->shapes,
                 .row = row};
@@ -524,6 +526,8 @@ struct plan *plan_try(struct plan_attempt *attempt, struct bytes code,
     plan->flow.rules = plan->rules;
     plan->select = SIZE_MAX;
     plan->keeps_standard = given && given->keeps_standard;
+    plan->is_old_text = given && given->is_old_text;
+    plan->flow.clock_resets = given ? given->clock_resets : 0;
     plan->streams = plan_take(&planner, PLAN_STREAMS_MAX * sizeof(struct plan_stream));
     plan->inputs = plan_take(&planner, PLAN_INPUTS_MAX * sizeof(struct plan_input));
     plan->outputs = plan_take(&planner, PLAN_INPUTS_MAX * sizeof(struct plan_output));
@@ -533,13 +537,13 @@ struct plan *plan_try(struct plan_attempt *attempt, struct bytes code,
     struct script *script =
         !planner.failed && kept.data ? sql_parse(kept, plan->rules, &plan->arena, errors) : NULL;
     planner.script = script;
-    planner.failed |= !planner.script;
-    if (planner.script) {
+    planner.failed |= !script;
+    if (script) {
         statements_choose_dialects(&planner, script);
-        struct statement *statements = statements_settle(&planner, planner.script->statements);
+        struct statement *statements = statements_settle(&planner, script->statements);
         planner.statements = statements;
-        plan->shapes = planner.script->shapes;
-        plan->lacks_correction |= planner.script->has_misread_join;
+        plan->shapes = script->shapes;
+        script_note_differences(&planner);
         resolve_connectors(&planner, statements);
     }
     if (!planner.failed && errors->count == 0) {
@@ -555,27 +559,6 @@ struct plan *plan_try(struct plan_attempt *attempt, struct bytes code,
         return NULL;
     }
     plan_keep_text_keys(plan, given && given->is_of_1_2);
-    return plan;
-}
-
-struct plan *plan_new(struct bytes code, const struct plan_given *given, struct sql_errors *errors)
-{
-    if (given && given->rules != 0 && given->rules < SQL_RULES_9) {
-        return plan_under_old_rules(code, given, errors);
-    }
-    /* Only a plan shows whether rows can leave an output, whose query must then retract them. */
-    struct plan_attempt attempt = {.rules = SQL_RULES_NEWEST};
-    struct plan *plan = NULL;
-    size_t known;
-    do {
-        known = attempt.deleting_count;
-        plan_free(plan);
-        plan = plan_try(&attempt, code, given, errors);
-    } while (plan && attempt.deleting_count > known);
-    for (size_t i = 0; !plan && errors->count > 0 && i < known; i++) {
-        sql_error_add(errors, attempt.deleting[i], "to keep them, add 'deletions' = 'false'",
-                      "this output must delete the rows that leave its query's result");
-    }
     return plan;
 }
 

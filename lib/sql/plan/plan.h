@@ -94,18 +94,18 @@ struct plan_table {
 struct plan {
     struct arena arena;
     enum sql_rules rules;
-    struct place keyed_input;        /* one with a PRIMARY KEY; line 0: there is none */
-    struct place topic_input;        /* likewise, an input that is declared as a Kafka topic */
-    bool uses_topics;                /* plan_given.is_of_1_2 would change it, or make it invalid */
-    bool exceeds_1_2;                /* the latter */
-    struct registry_choice registry; /* of all inputs */
-    bool keeps_standard;             /* as it was given */
-    bool keeps_text_keys;            /* see plan_keep_text_keys() */
-    bool lacks_correction;           /* newer rules would correct its result, or reject it */
-    const char *relies_on_old_rules; /* how newer ones might make it wrong; NULL: they cannot */
-    bool has_star;                   /* a SELECT list has * */
-    uint64_t steps;                  /* that planning has taken, also in trials */
-    const struct json_shape *shapes; /* SQL_SHAPES_MAX of them */
+    struct place keyed_input;         /* one with a PRIMARY KEY; line 0: there is none */
+    struct place topic_input;         /* likewise, an input that is declared as a Kafka topic */
+    bool uses_topics;                 /* plan_given.is_of_1_2 would change it, or make it invalid */
+    bool exceeds_1_2;                 /* the latter */
+    struct registry_choice registry;  /* of all inputs */
+    bool keeps_standard, is_old_text; /* as they were given */
+    bool keeps_text_keys;             /* see plan_keep_text_keys() */
+    bool lacks_correction;            /* newer rules would correct its result, or reject it */
+    const char *relies_on_old_rules;  /* how newer ones might make it wrong; NULL: they cannot */
+    bool has_star;                    /* a SELECT list has * */
+    uint64_t steps;                   /* that planning has taken, also in trials */
+    const struct json_shape *shapes;  /* SQL_SHAPES_MAX of them */
     struct flow flow;
     struct plan_stream *streams;
     struct plan_input *inputs;
@@ -154,6 +154,11 @@ struct plan_given {
     /* How the application's outputs have written deletions so far, as plan_forms() gives it. They keep that form
      * unless the text chooses another. Borrowed. */
     struct bytes forms;
+    /* A release up to 1.3 has accepted the text. With the newest rules it is still not refused for what
+     * another engine would keep, and its event times may be as far ahead as they could be then. */
+    bool is_old_text;
+    /* How many updates have found event time ahead. With another number it is another event time. */
+    uint32_t clock_resets;
     enum sql_rules rules; /* of a stored text; 0: the newest */
 };
 

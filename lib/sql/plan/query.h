@@ -94,3 +94,6 @@ bool query_distinct(struct query *query, const struct rising *rising, struct rel
 
 /* False: the SELECT that reads this one has no use for the column. */
 bool query_is_read(const struct query *query, const struct result *result);
+
+/* If the query sets an event time, by `clock`: limits how far that may be ahead, or warns of a second one. */
+void query_check_clock(const struct query *query, struct op *clock);

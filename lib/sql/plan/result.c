@@ -464,30 +464,6 @@ static void describe_times(const struct query *query, struct op *projection)
     query_set_checksums(query, projection);
 }
 
-static bool mentions_rowtime(const struct binder *binder, const struct node *node)
-{
-    bool found = is_rowtime(binder, node);
-    for (size_t i = 0; !found && i < node->arguments.count; i++) {
-        found = mentions_rowtime(binder, node->arguments.list[i]);
-    }
-    return found;
-}
-
-/* A restart may take old records that were late for the first time as not late, which does no harm
- * as long as nothing but that time decides how long they matter. */
-static void check_second_time(const struct query *query)
-{
-    const struct node *time = query->select->within_ms > 0 ? query->order_nodes[0]
-                              : query->time_value          ? query->time
-                                                           : NULL;
-    if (time && query->rows.own_time && !mentions_rowtime(&query->binder, time)) {
-        plan_warn(
-            query->planner->plan, time->place,
-            "set event time once, before all windows, and use ROWTIME here",
-            "these rows already have an event time: after a restart, a record that was late for the first time may advance this one, and rows are then lost");
-    }
-}
-
 static bool result_rows(struct query *query, struct relation *out)
 {
     struct planner *planner = query->planner;
@@ -509,7 +485,7 @@ static bool result_rows(struct query *query, struct relation *out)
         return false;
     }
     describe_times(query, planner->plan->operators[place]);
-    check_second_time(query);
+    query_check_clock(query, retimed ? planner->plan->operators[place] : query->last);
     out->own_time = query->rows.own_time || retimed || query->select->within_ms > 0;
     out->clock = query->last->sets_time ? query->last
                  : retimed              ? planner->plan->operators[place]

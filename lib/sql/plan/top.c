@@ -209,6 +209,9 @@ static void find_window(struct ranked *r)
                                  .includes_end = !keeps_time && key->rising->lags};
         r->planner->needs_event_time |= key->is_event_time;
         r->options.window = window;
+        if (!keeps_time) {
+            rounded_time_note_differences(key->rising->binder, key->rising->node);
+        }
     }
 }
 

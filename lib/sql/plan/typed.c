@@ -174,11 +174,15 @@ static struct expression *extreme(struct call *call, int64_t sign)
     if (!type_common(call->arguments[0]->type, call->arguments[1]->type, &type)) {
         return call_refuse(call, "convert them with CAST", "these values cannot be compared");
     }
-    return nested_check_sortable(call->binder->planner, call->node->place,
-                                 call->arguments[0]->type) &&
-                   call_as(call, 0, type, "this") && call_as(call, 1, type, "this")
-               ? call_with(call_scalar(call, type, scalar_extreme), sign)
-               : NULL;
+    struct planner *planner = call->binder->planner;
+    if (!nested_check_sortable(planner, call->node->place, call->arguments[0]->type) ||
+        !call_as(call, 0, type, "this") || !call_as(call, 1, type, "this")) {
+        return NULL;
+    }
+    return call_with(follows_ksqldb(planner) && planner->plan->rules >= SQL_RULES_9
+                         ? expression_call(call->arena, type, run_extreme, call->arguments, 2)
+                         : call_scalar(call, type, scalar_extreme),
+                     sign);
 }
 
 static struct expression *row_time(struct call *call, int64_t of_arrival)

@@ -86,6 +86,7 @@ bool cell_from_nested(const struct record_column *column, struct json_reader *js
 {
     const struct nested_conversion conversion = {.shapes = column->shapes,
                                                  .to = column->type,
+                                                 .nulls_misfits = column->nulls_misfits,
                                                  .has_debezium_times = column->is_debezium_time};
     struct nested_mismatch mismatch;
     enum convert result = nested_read(&conversion, json, &out->text, &mismatch);

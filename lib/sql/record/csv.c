@@ -154,7 +154,7 @@ static void take_field(const struct record_reader *reader, size_t i, struct byte
     const char *encoding =
         reader->is_lenient || utf8_is_valid(text) ? NULL : record_encoding(text, &offset);
     to->nulls[row] = 0;
-    if (column->is_unused) {
+    if (column->is_unused || column->nulls_misfits) {
         to->nulls[row] = encoding || !cell_from_text(column, text, true, sink->arena,
                                                      &to->cells[row], &(struct record_error){0});
     } else if (encoding) {

@@ -216,12 +216,12 @@ bool json_read_column(struct record_reader *reader, size_t column, struct json_r
     return is_read;
 }
 
-/* A value that is only kept may fail its column, but must be JSON. */
+/* A value that is only kept, or one with `nulls_misfits`, may fail its column, but must be JSON. */
 static bool take_or_skip(struct scan *scan, size_t i)
 {
     const struct record_column *column = &scan->reader->columns[i];
     struct json_reader json = scan->json;
-    if (column->is_kept && column->is_unused && skip(scan)) {
+    if ((column->nulls_misfits || (column->is_kept && column->is_unused)) && skip(scan)) {
         bool fits = json_read_column(scan->reader, i, &json, scan->sink);
         scan->sink->batch->columns[scan->sink->first + i].nulls[scan->sink->batch->count] |= !fits;
         return true;

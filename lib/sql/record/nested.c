@@ -201,10 +201,26 @@ static struct entry end_member(struct rewriter *w, struct entry entry)
 
 static bool rewrite(struct rewriter *w, struct type from, struct type to);
 
+/* Of an element or a field. */
+static bool rewrite_part(struct rewriter *w, struct type from, struct type to)
+{
+    const struct json_reader start = *w->json;
+    const size_t size = w->out.out.size, entries = w->entries.size;
+    bool is_read = rewrite(w, from, to);
+    if (is_read || !w->conversion->nulls_misfits || w->out.failed) {
+        return is_read;
+    }
+    *w->json = start;
+    w->out.out.size = size;
+    w->entries.size = entries;
+    put(w, "null", 4);
+    return scan_value(w->json, NULL);
+}
+
 static bool rewrite_array(struct rewriter *w, struct type from, struct type to)
 {
     for (bool more = json_peek(w->json) != ']'; more; more = json_take(w->json, ',')) {
-        if (!rewrite(w, from, to)) {
+        if (!rewrite_part(w, from, to)) {
             return false;
         }
         put(w, ",", 1);
@@ -234,7 +250,7 @@ static bool rewrite_map(struct rewriter *w, struct type from, const struct json_
             return false;
         }
         struct entry entry = begin_member(w, key);
-        if (!rewrite(w, from, to->element) || !add_entry(w, end_member(w, entry))) {
+        if (!rewrite_part(w, from, to->element) || !add_entry(w, end_member(w, entry))) {
             return false;
         }
     }
@@ -279,7 +295,7 @@ static bool rewrite_field(struct rewriter *w, struct type from, struct slot slot
     struct entry entry = begin_member(w, slot.field->spelling);
     entry.key = name;
     w->is_instant = slot.field->is_instant;
-    bool is_read = rewrite(w, from, slot.field->type);
+    bool is_read = rewrite_part(w, from, slot.field->type);
     *entry_at(w, slot.entry) = end_member(w, entry);
     return is_read;
 }

@@ -11,6 +11,7 @@ struct nested_conversion {
     struct type from;        /* unless it is nested, the JSON is read as a record's */
     struct type to;          /* JSON without a declaration is taken as maps, arrays and scalars */
     bool has_debezium_times; /* a number for a TIMESTAMP must pass debezium_check_time() */
+    bool nulls_misfits;      /* an element or a field that does not fit is null */
     /* For an output with its own format of timestamps; else NULL. */
     void (*write_time)(struct json *out, int64_t ms, bool is_instant);
 };

@@ -33,6 +33,7 @@ struct record_column {
     /* The ROW column of which it is the field `spelling`; NULL: it is none. */
     const struct record_column *row;
     bool takes_epoch;            /* a TIMESTAMP may be a number: see times_read_epoch_ms() */
+    bool nulls_misfits;          /* as in its format */
     bool is_debezium_time;       /* a number must pass debezium_check_time() */
     struct bytes spelling;       /* of the name, as it was typed; {NULL, 0}: the same */
     enum column_reading reading; /* the same for all columns of a reader */

@@ -253,6 +253,7 @@ struct bytes errors_fault_message(const struct flow_fault *fault, bool with_valu
         [FAULT_OVERFLOW] = "the result does not fit its type",
         [FAULT_INVALID_ARGUMENT] = "invalid argument",
         [FAULT_LATE_ROW] = "the row's time is earlier than that of the previous row",
+        [FAULT_FUTURE] = "the row's time is in the future",
         [FAULT_STEPS] = "the row exceeds",
         [FAULT_UNNEST] = "the rows that UNNEST makes of this row exceed",
         [FAULT_LIST] = "the result of ARRAY_AGG or LISTAGG exceeds the limit of 10 MiB",

@@ -15,7 +15,7 @@
 
 struct feed { /* of an input */
     struct task *task;
-    size_t number;
+    struct op *op; /* of its stream */
     struct batch *batch;
     struct arena texts;
     struct task_record record; /* that is being read */
@@ -78,6 +78,7 @@ static void on_fault(void *context, const struct flow_fault *fault)
         return;
     }
     task->counts.errors++;
+    task->plan->flow.has_late_rows |= fault->fault == FAULT_LATE_ROW;
     task_observer_tell(&task->observer, counting_time(task, fault), fault_name(fault->fault));
     tell_rejection(
         task, counting_time(task, fault),
@@ -135,7 +136,8 @@ struct task *task_new(struct plan *plan, const struct task_limits *limits,
     task->errors = errors_new(&task->arena, plan);
     for (size_t i = 0; task->feeds && i < plan->input_count; i++) {
         const struct plan_stream *stream = &plan->streams[plan->inputs[i].stream];
-        task->feeds[i] = (struct feed){task, i, batch_new(&task->arena, stream->width), {0}, {0}};
+        task->feeds[i] =
+            (struct feed){task, stream->op, batch_new(&task->arena, stream->width), {0}, {0}};
     }
     task->watermark = watermark_connect(&task->arena, plan->operators, plan->operator_count);
     plan->flow.has_runs = task->is_one_by_one && takes_runs(task);
@@ -221,8 +223,7 @@ static void advance(struct task *task, int64_t now)
 static void flush(struct feed *feed)
 {
     if (feed->batch->count > 0) {
-        const struct plan *plan = feed->task->plan;
-        operator_push(plan->streams[plan->inputs[feed->number].stream].op, 0, feed->batch);
+        operator_push(feed->op, 0, feed->batch);
         feed->batch->count = 0;
     }
 }
@@ -248,9 +249,7 @@ static void on_error(void *context, const struct record_error *error)
                        (struct task_rejection){error->name, feed->record.time_ms,
                                                feed->record.origin, error, NULL});
     }
-    const struct plan *plan = feed->task->plan;
-    errors_add_record(feed->task->errors, plan->streams[plan->inputs[feed->number].stream].op,
-                      error, feed->record.time_ms, feed->record.data);
+    errors_add_record(feed->task->errors, feed->op, error, feed->record.time_ms, feed->record.data);
 }
 
 static void put_foreign(struct task *task, const struct task_record *record)

@@ -49,6 +49,28 @@ static size_t odd_blank(const struct lexer *lexer)
     return is_mark ? 3 : 0;
 }
 
+static bool is_letter(uint8_t byte)
+{
+    uint8_t lower = byte | 0x20;
+    return (lower >= 'a' && lower <= 'z') || byte == '_';
+}
+
+/* Flink's hints for a table's options, for early results of a join, and for retries of a lookup. */
+static bool changes_results(struct bytes hints)
+{
+    for (size_t i = 0, end; i < hints.size; i = end + 1) {
+        for (end = i; end < hints.size && (is_letter(hints.data[end]) || hints.data[end] == '-');) {
+            end++;
+        }
+        const struct bytes word = bytes_of(hints.data + i, end - i);
+        bool is_quoted = i > 0 && hints.data[i - 1] == '\'';
+        if (is_among(word, is_quoted ? " RETRY-PREDICATE " : " OPTIONS EARLY_FIRE ")) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void skip_comment(struct lexer *lexer)
 {
     struct place begin = here(lexer);
@@ -72,6 +94,9 @@ static void skip_comment(struct lexer *lexer)
     if (lexer->code.data[begin.offset + 2] == '+') {
         lexer->hints = begin;
         lexer->hints.length = (uint32_t)lexer->at - begin.offset;
+        if (changes_results(bytes_of(lexer->code.data + begin.offset, lexer->hints.length))) {
+            lexer->changing_hint = lexer->hints;
+        }
     }
 }
 
@@ -100,12 +125,6 @@ static void skip_blanks(struct lexer *lexer)
             return;
         }
     }
-}
-
-static bool is_letter(uint8_t byte)
-{
-    uint8_t lower = byte | 0x20;
-    return (lower >= 'a' && lower <= 'z') || byte == '_';
 }
 
 static bool is_digit(uint8_t byte)

@@ -26,7 +26,8 @@ struct lexer {
     struct sql_errors *errors;
     size_t at;
     uint32_t line, column;
-    struct place hints; /* for the next token */
+    struct place hints;         /* for the next token */
+    struct place changing_hint; /* as in struct script, so far */
     bool failed;
 };
 

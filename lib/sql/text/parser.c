@@ -511,6 +511,12 @@ struct script *sql_parse(struct bytes code, enum sql_rules rules, struct arena *
             end = &statement->next;
         }
     }
+    for (struct statement *s = script->statements; s && rules >= SQL_RULES_9; s = s->next) {
+        if (script->is_flink || script->is_ksqldb) {
+            parser_widen_columns(&parser, s->columns);
+        }
+    }
+    script->changing_hint = parser.lexer.changing_hint;
     if (parser.open_set.line > 0) {
         parser_refuse(&parser, parser.open_set, "write END; after its last INSERT",
                       "this STATEMENT SET has no END");

@@ -260,7 +260,7 @@ struct source *parser_sources(struct parser *parser)
                     "write WITHIN 1 HOUR, or ON … AND b.ROWTIME BETWEEN a.ROWTIME AND a.ROWTIME + INTERVAL '1' HOUR",
                     "WITHIN takes one duration of more than 0");
             }
-            (void)parser_grace(parser);
+            parser->script->no_grace = parser_grace(parser) ? parser->script->no_grace : place;
         }
         if (has_on && parser_take(parser, "USING")) {
             using_columns(parser, whole);

@@ -48,6 +48,7 @@ bool parser_watermark(struct parser *parser, struct statement *table)
             out->has_idle = true;
             out->idle_ms = optional_interval(parser);
         } else if (parser_take(parser, "FUTURE")) {
+            out->has_future = true;
             out->future_ms = optional_interval(parser);
         } else {
             parser->form = outer;

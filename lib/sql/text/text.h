@@ -254,10 +254,11 @@ struct event_time {
     struct node *time; /* NULL: there is no such clause */
     int64_t lateness_ms;
     int64_t idle_ms, future_ms; /* 0: never, no limit */
-    bool has_idle;              /* IDLE is given, if only as NONE */
+    bool has_idle, has_future;  /* IDLE or FUTURE is given, if only as NONE */
     bool is_option;             /* WITH (TIMESTAMP = …): `time` is an expression, not a column */
     bool is_implicit;           /* with `is_option`: it is the create time, and no clause says so */
 };
+/* Without `has_future`. It is the limit only in a text of an earlier release: see ahead_limit(). */
 #define FUTURE_DEFAULT_MS MS_HOUR
 
 /* Of WITH ('name' = 'value', …). */
@@ -294,9 +295,10 @@ struct record_format {
     enum tombstone_keys tombstone_keys;
     const struct bytes *key_names; /* of the PRIMARY KEY, unless TOMBSTONE_KEYS_TEXT */
     size_t key_count;
-    bool has_gzip;    /* records may be compressed */
-    bool is_debezium; /* of JSON: records are change events */
-    bool has_options; /* it was declared by WITH (…), which hints then refer to */
+    bool has_gzip;      /* records may be compressed */
+    bool is_debezium;   /* of JSON: records are change events */
+    bool nulls_misfits; /* a field that does not fit its column is NULL, and no error */
+    bool has_options;   /* it was declared by WITH (…), which hints then refer to */
     bool
         has_parts; /* it is read with the record's key, headers and create time: see record_parts */
     bool has_schema; /* of JSON: values become JSON only by a registry's schema */
@@ -392,6 +394,9 @@ struct script {
     bool scales_seconds;      /* it has a multiple of 86400, or one of 60 as a factor or divisor */
     bool has_misread_join;    /* before SQL_RULES_3: ANTI or a similar word became an alias */
     struct place first_float; /* line 0: no type is FLOAT or REAL */
+    bool has_short_column;    /* of standard SQL, with a length that cut text before SQL_RULES_9 */
+    struct place changing_hint; /* the last that would change Flink's results; line 0: none */
+    struct place no_grace; /* the last window or WITHIN of ksqlDB without GRACE PERIOD; likewise */
     bool has_grace;
     /* Words that the text has somewhere, so that inputs get only the hidden columns that it may need: */
     bool uses_rowtime;         /* ROWTIME, WINDOW or WITHIN */

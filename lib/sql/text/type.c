@@ -120,10 +120,22 @@ static struct type scalar_type(struct parser *parser)
     return type;
 }
 
+/* Flink and ksqlDB keep all of a text, whatever length its column declares. */
+static struct type widened(const struct parser *parser, struct type type)
+{
+    if (type_has_bytes(type) && !type_is_json(type) && type.length < TEXT_LENGTH_MAX) {
+        type.length = parser->rules >= SQL_RULES_9 ? STRING_LENGTH_MAX : type.length;
+        if (parser->script) {
+            parser->script->has_short_column = true;
+        }
+    }
+    return parser->rules >= SQL_RULES_2 ? type_unlimited(type) : type;
+}
+
 void parser_widen_columns(const struct parser *parser, struct definition *columns)
 {
-    for (struct definition *d = columns; d && parser->rules >= SQL_RULES_2; d = d->next) {
-        d->type = type_unlimited(d->type);
+    for (struct definition *d = columns; d; d = d->next) {
+        d->type = widened(parser, d->type);
     }
 }
 
@@ -131,7 +143,7 @@ static struct type shaped(struct parser *parser, struct json_shape shape)
 {
     struct type type = type_json(SHAPE_ANY);
     parser_widen_columns(parser, shape.fields);
-    shape.element = parser->rules >= SQL_RULES_2 ? type_unlimited(shape.element) : shape.element;
+    shape.element = widened(parser, shape.element);
     if (!parser->script || !shape_add(parser->script->shapes, shape, parser->rules, &type)) {
         parser_refuse(parser, parser->before.place, "declare it as JSON",
                       "there are too many ARRAY, MAP and ROW types");

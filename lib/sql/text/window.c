@@ -286,14 +286,18 @@ struct time_window *parser_window_clause(struct parser *parser)
         parser_want(parser, "BY");
         window->slide_ms = parser_interval(parser);
     }
+    bool has_grace = false;
     while (parser_take(parser, ",")) {
         if (parser_take(parser, "RETENTION")) {
             (void)parser_interval(parser);
             window->has_retention = true;
-        } else if (!parser_grace(parser)) {
+        } else if (parser_grace(parser)) {
+            has_grace = true;
+        } else {
             parser_fail(parser, NULL, "GRACE PERIOD or RETENTION");
         }
     }
+    parser->script->no_grace = has_grace ? parser->script->no_grace : window->place;
     end_window(parser, window, outer);
     return window;
 }

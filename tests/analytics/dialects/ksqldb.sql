@@ -110,10 +110,8 @@ SELECT *, ROWTIME, ROWTIME - 1772359200000 d FROM clicks WHERE ROWTIME > 1772359
 
 CREATE STREAM clicks (n INT, ms BIGINT) WITH (KAFKA_TOPIC='clicks', TIMESTAMP='ms');
 SELECT FROM_UNIXTIME(WINDOWSTART) w, SUM(n) n FROM clicks WINDOW TUMBLING (SIZE 1 MINUTE);
---> warning: without a GRACE PERIOD, a record that is out of order may be a LATE_ROW
---> w, n: 10:00:00, 1
---> error: LATE_ROW
---> w, n: 10:01:00, 2
+--> error: this needs a GRACE PERIOD: ksqlDB counts a record that is up to 24 hours late, but here results wait for that period
+--> hint: say how late a record may be: WINDOW TUMBLING (SIZE 1 HOUR, GRACE PERIOD 1 MINUTE), or WITHIN 1 HOUR GRACE PERIOD 1 MINUTE
 
 CREATE SOURCE STREAM clicks (n INT, s STRING) WITH (TIMESTAMP_FORMAT='dd.MM.yyyy HH:mm:ss', TIMESTAMP='S', KEY_FORMAT='KAFKA', VALUE_FORMAT='JSON');
 SELECT FROM_UNIXTIME(MAX(ROWTIME)) t, SUM(n) n FROM clicks WINDOW TUMBLING (SIZE 1 MINUTE, RETENTION 7 DAYS, GRACE PERIOD 20 SECONDS);

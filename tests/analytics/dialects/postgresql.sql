@@ -68,8 +68,7 @@ select json_build_object('id', id, 'at', created) j, '{"a": [1]}'::jsonb k FROM 
 --> j, k: {"id":1,"at":"2026-01-31 23:30:15.250"}, {"a":[1]}
 
 select split_part(url, '/', 4) a, split_part('a.b.c', '.', -1) b, split_part('a', '.', 2) c, replace('banana', 'an', '') d, lpad(id::text, 4, 'öx') e,
-rpad('abc', 2) f, right('Köln', 3) g, left('Köln', -1) h, reverse('Köln') i, repeat('ab', 2) j, starts_with(url, 'https') k FROM carts WHERE id = 1;
---> warning: LEFT or RIGHT with a negative length is empty; in PostgreSQL it leaves out so many characters
+rpad('abc', 2) f, right('Köln', 3) g, left('Köln', 0) h, reverse('Köln') i, repeat('ab', 2) j, starts_with(url, 'https') k FROM carts WHERE id = 1;
 --> a, b, c, d, e, f, g, h, i, j, k: Köln, c, "", ba, öxö1, ab, öln, "", nlöK, abab, true
 
 select greatest(id, 2.5, 2) a, least('b', 'a') b, sign(-3) c, trunc(-2.7) d, log(2, 8) e, round(degrees(atan2(1, 1))) f, cos(pi()) g FROM carts WHERE id = 1;

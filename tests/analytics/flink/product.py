@@ -7,7 +7,8 @@ from typing import NamedTuple
 TREE = pathlib.Path(__file__).resolve().parents[3]
 SQL = TREE / "lib" / "sql"
 MANUAL = TREE / "docs" / "reference" / "sql-porting.md"
-FILES = {"NO_FILE": "none", "ANY_FILE": "all", "FLINK_FILE": "Flink", "KSQLDB_FILE": "ksqlDB", "PLAIN_FILE": "plain"}
+FILES = {"NO_FILE": "none", "ANY_FILE": "all", "FLINK_FILE": "Flink", "KSQLDB_FILE": "ksqlDB", "PLAIN_FILE": "plain",
+         "REFUSED": "as an error"}
 
 
 class Difference(NamedTuple):
@@ -17,6 +18,9 @@ class Difference(NamedTuple):
     here: str
     there: str
     remedy: str
+
+    def is_refused(self) -> bool:
+        return FILES["REFUSED"] in self.files
 
     def warning(self) -> str:
         return f"warning: {self.what} {self.here}; in {self.engine} it {self.there}"

@@ -227,11 +227,9 @@ TEST(a_difference_is_told_once_to_the_files_that_it_concerns)
                    NULL);
     assert_warning(FLINK " UPPER(s) FROM e", "beyond ASCII");
     assert_warning(STANDARD " UPPER(s), GREATEST(i, 1), DATE_PART('second', ts) FROM e", NULL);
-    assert_warning(KSQLDB " GREATEST(i, 1) FROM e", "in ksqlDB it skips it");
     assert_warning(KSQLDB " AVG(i) FROM e GROUP BY s", "in ksqlDB it is dropped");
     assert_warning(KSQLDB " AVG(i) FROM e WHERE s IS NOT NULL GROUP BY s", NULL);
     assert_warning(STANDARD " EXTRACT(DOW FROM ts) FROM e", "in PostgreSQL it counts Sunday as 0");
-    assert_warning(STANDARD " LEFT(s, -1) FROM e", "in PostgreSQL it leaves out");
     assert_warning(STANDARD " CAST(d AS NUMERIC) FROM e", "in PostgreSQL it keeps the fraction");
     assert_warning(STANDARD " s::NUMERIC FROM e", "in PostgreSQL it keeps all");
 }

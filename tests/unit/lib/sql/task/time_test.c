@@ -72,7 +72,8 @@ static struct result run(const char *sql, const struct given *records, size_t co
                    "CREATE INPUT b (k VARCHAR(8), t BIGINT) FROM STREAM 'b' FORMAT JSON;"
                    "CREATE INPUT c (k VARCHAR(8), t BIGINT) FROM STREAM 'c' FORMAT JSON; %s",
                    sql);
-    struct plan *plan = plan_new(bytes_of_string(code), NULL, &errors);
+    const struct plan_given any_times = {.is_old_text = true}; /* some are far ahead of arrival */
+    struct plan *plan = plan_new(bytes_of_string(code), &any_times, &errors);
     if (!plan) {
         fail_msg("%s: %s", sql, errors.list[0].text);
     }
