@@ -142,3 +142,20 @@ def test_a_stored_text_keeps_its_limits(bin_dir):
         assert rows_of(c, "a")[0] == (1,) and "future" not in c.run("weirctl", "rejected", "list", "--sql", "a").stdout
         assert "limits" in c.run(f"{programs_of('38eb943d6')}/weirctl", "sql", "scale", "a", "2", check=False).stderr
         assert "hint" in c.run("weirctl", "sql", "update", "a", "-", stdin=sql, check=False).stderr
+
+
+@pytest.mark.parametrize("clause", ["", " FUTURE NONE"])
+def test_tasks_for_groups_of_keys_go_on_too(bin_dir, clause):
+    query = output("a", COUNT + ", n")
+    with Cluster(bin_dir, controllers=1, deliveries=0, analysts=1, archivists=0) as c:
+        c.create("e", 2)
+        c.create("a", 1)
+        c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", "--tasks", "2+2", stdin=TABLE.format("e", clause) + query)
+        wait_for("four tasks", 60, lambda: len(c.json("weirctl", "sql", "describe", "a")["tasks"]) == 4)
+        for ahead in [0] + [600] * 12:
+            put_now(c, 0 if ahead else 1, ahead)
+        if clause:
+            wait_for("the first window", 60, lambda: (1,) in rows_of(c, "a"))
+            c.run("weirctl", "sql", "update", "a", "-", stdin=E + query)
+        wait_for("new results", 30, lambda: put_now(c, 1000) or any(n >= 1000 for n, in rows_of(c, "a")))
+        assert rows_of(c, "a").count((1,)) == 1

@@ -189,10 +189,8 @@ bool parts_of_record(struct live *live, size_t number, const struct weir_read_re
     if (!plan_input_needs_parts(plan, number)) {
         return true;
     }
-    if (!details) { /* a query that release 1.2 has run keeps running on its brokers */
-        return (!live->options->identity && !plan->exceeds_1_2 && !schemas->registry) ||
-               live_fail(live, WEIR_UNAVAILABLE,
-                         "a broker of release 1.2 gives no keys, headers or create times");
+    if (!details) {
+        return live_fail(live, WEIR_UNAVAILABLE, "a broker gave no key, headers or create time");
     }
     *room = (struct record_parts){.key = bytes_of(details->key, details->key_size),
                                   .headers = bytes_of(details->headers, details->headers_size),

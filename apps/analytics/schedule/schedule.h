@@ -263,7 +263,6 @@ struct scheduled_app {
     bool has_reread;           /* it has started over once, as after a check for repeated errors */
     uint32_t
         lossy_layout; /* the coordinator's: the number of one that it does not prepare for now */
-    uint32_t tagged_layout; /* the coordinator's: its exchange is known to name this application */
     struct {
         uint32_t layout;
         char cause[200];

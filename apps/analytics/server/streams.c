@@ -222,35 +222,6 @@ static void rotate_log(struct server *server)
     (void)pthread_mutex_unlock(&server->lock);
 }
 
-/* Workers of release 1.2 create exchanges without their tag. Each coordinator sets it once. */
-static void tag_exchange(struct server *server, const char *name)
-{
-    const struct schedule *schedule = &server->log.schedule;
-    uint32_t layout = stream_number(name, EXCHANGE_STREAM_PREFIX);
-    uint64_t id = 0;
-    (void)pthread_mutex_lock(&server->lock);
-    for (size_t i = 0; layout != 0 && i < schedule->app_count; i++) {
-        const struct scheduled_app *app = &schedule->apps[i];
-        id = app->layout.number == layout && app->tagged_layout != layout ? app->id : id;
-    }
-    (void)pthread_mutex_unlock(&server->lock);
-    const struct owner_tag tag = owner_tag_of(id);
-    const struct weir_change change = {.type = WEIR_CHANGE_TAG,
-                                       .text = EXCHANGE_OWNER_TAG,
-                                       .value = tag.value,
-                                       .no_wait = true,
-                                       .timeout_ms = RUN_CALL_MS};
-    if (id == 0 || weir_stream_change(server->client, name, &change, NULL) != WEIR_OK) {
-        return;
-    }
-    (void)pthread_mutex_lock(&server->lock);
-    struct scheduled_app *app = schedule_app(&server->log.schedule, id);
-    if (app) {
-        app->tagged_layout = layout;
-    }
-    (void)pthread_mutex_unlock(&server->lock);
-}
-
 /* ---- deleting ---- */
 
 static bool is_unused(struct server *server, const char *name)
@@ -290,8 +261,6 @@ static void delete_unused(struct server *server)
         const struct weir_stream *stream = &list->streams[i];
         if (stream->state == WEIR_STREAM_ACTIVE && is_unused(server, stream->name)) {
             status = weir_stream_delete(server->client, stream->name, false, RUN_CALL_MS, &error);
-        } else if (stream->state == WEIR_STREAM_ACTIVE) {
-            tag_exchange(server, stream->name);
         }
     }
     weir_stream_list_free(list);

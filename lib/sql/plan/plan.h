@@ -97,7 +97,6 @@ struct plan {
     struct place keyed_input;         /* one with a PRIMARY KEY; line 0: there is none */
     struct place topic_input;         /* likewise, an input that is declared as a Kafka topic */
     bool uses_topics;                 /* plan_given.is_of_1_2 would change it, or make it invalid */
-    bool exceeds_1_2;                 /* the latter */
     struct registry_choice registry;  /* of all inputs */
     bool keeps_standard, is_old_text; /* as they were given */
     bool keeps_text_keys;             /* see plan_keep_text_keys() */

@@ -8,7 +8,7 @@ bool topics_are_known(const struct planner *planner)
 
 void topic_require(struct planner *planner, struct place place)
 {
-    planner->plan->uses_topics = planner->plan->exceeds_1_2 = true;
+    planner->plan->uses_topics = true;
     if (!topics_are_known(planner)) {
         plan_error(planner, place, NULL, "this is not supported under the rules of release 1.2");
     }
