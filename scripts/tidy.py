@@ -183,7 +183,8 @@ OPEN = ("lib/kafka_topic",
         "lib/access", "lib/delivery/name", "lib/delivery/spec", "lib/dynamodb", "lib/iam", "lib/iam/rights", "lib/objects", "lib/process",
         "lib/oidc", "lib/record", "lib/sql/operator", "lib/sql/store", "lib/topics", "proto/net", "proto/route", "proto/rpc", "proto/schema", "proto/wire")
 # Further public headers of other folders.
-PUBLIC = ("lib/serde/framed.h", "lib/serde/resolve.h", "lib/serde/value.h", "lib/serde/history.h", "lib/sql/record/resolved.h", "apps/registry/history.h",
+PUBLIC = ("lib/serde/framed.h", "lib/serde/resolve.h", "lib/serde/value.h", "lib/serde/history.h", "lib/serde/table.h",
+          "lib/sql/record/resolved.h", "apps/registry/history.h",
           "lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/sql/value/rules.h",
           *(f"apps/delivery/iceberg/{name}.h" for name in ("cache", "create", "list", "metadata", "writer")),
           "apps/analytics/schedule/coordinator.h", "apps/analytics/schedule/shares.h", "apps/worker/turnstile.h",

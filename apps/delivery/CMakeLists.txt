@@ -17,8 +17,8 @@ weir_protobuf_c(delivery_orc_layout orc/layout.proto)
 weir_library(delivery_orc SOURCES orc/orc.c orc/stripe.c orc/gather.c orc/facts.c orc/pack.c orc/runs.c
     LINK delivery_orc_layout delivery_parquet delivery_format base)
 weir_library(delivery_record SOURCES record/record.c record/bundle.c record/convert.c record/failure.c record/route.c record/unpack.c
-    record/saved.c record/reason.c record/source.c record/tombstone.c record/origin.c record/evolving.c
-    LINK aws weir_headers delivery_spec delivery_orc gzip)
+    record/saved.c record/reason.c record/source.c record/tombstone.c record/origin.c record/evolving.c record/decoded.c
+    LINK serde aws weir_headers delivery_spec delivery_orc gzip)
 add_subdirectory(iceberg)
 weir_library(delivery_evaluate SOURCES evaluate/evaluate.c evaluate/process.c LINK delivery_spec worker_turnstile process ${JQ_LIBRARY})
 weir_library(delivery_catalog SOURCES catalog/catalog.c catalog/rest.c catalog/request.c catalog/directory.c catalog/document.c
@@ -34,7 +34,7 @@ weir_library(delivery_function SOURCES function/transform.c function/invoke.c fu
     function/poller.c LINK delivery_context)
 weir_library(delivery_transfer SOURCES transfer/send.c transfer/requests.c transfer/retry.c transfer/counts.c transfer/flaws.c
     transfer/earlier.c transfer/backed_up.c transfer/pass.c transfer/reenter.c transfer/object.c transfer/leftovers.c
-    transfer/results.c transfer/give_up.c transfer/keep.c transfer/rewound.c LINK delivery_function gzip)
+    transfer/results.c transfer/give_up.c transfer/keep.c transfer/rewound.c transfer/history.c LINK delivery_function gzip)
 file(GLOB_RECURSE destinations CONFIGURE_DEPENDS destination/*.c)
 weir_library(delivery_destination SOURCES ${destinations} LINK delivery_transfer analytics_stated kafka_batch)
 weir_library(delivery_redrive SOURCES redrive/redrive.c redrive/redrives.c redrive/lookup.c redrive/repeats.c redrive/resume.c

@@ -81,6 +81,8 @@ NODISCARD enum status evolution_declare(struct evolution *evolution,
                                         const struct columns *declared);
 /* The schemas that debezium_read() has collected. */
 NODISCARD enum status evolution_follow(struct evolution *evolution, struct bytes schemas);
+/* The same for a caller who knows which fields were renamed or have defaults, and makes those notices. */
+NODISCARD enum status evolution_follow_resolved(struct evolution *evolution, struct bytes schemas);
 /* The columns that the writer of the records declares, as a text for columns_parse() without a zero. Those
  * that are missing are added, and the others keep their types. */
 NODISCARD enum status evolution_adopt(struct evolution *evolution, struct bytes columns);

@@ -22,7 +22,7 @@ enum status evolution_declare(struct evolution *e, const struct columns *declare
     return evolution_apply(e, declared, COLUMNS_MAX, false);
 }
 
-enum status evolution_follow(struct evolution *e, struct bytes schemas)
+static enum status follow_schemas(struct evolution *e, struct bytes schemas, bool are_resolved)
 {
     enum status status = STATUS_OK;
     while (status == STATUS_OK && schemas.size > 0) {
@@ -33,11 +33,22 @@ enum status evolution_follow(struct evolution *e, struct bytes schemas)
         bool has_rows = e->columns->count > 0 && e->rules.target != EVOLVE_FILES;
         size_t count = e->columns->count;
         const struct debezium_table table = {e->columns, e->rules.adds, e->rules.writer};
-        status = debezium_take_columns(&schemas, has_rows ? &table : NULL, &text, outdated);
+        status = debezium_take_columns(&schemas, has_rows && !are_resolved ? &table : NULL, &text,
+                                       outdated);
         status = status == STATUS_OK ? apply_text(e, &text, total_max, false) : status;
         clauses_add(e->notices.outdated, NOTICE_BYTES, e->columns->count > count ? outdated : "");
     }
     return status;
+}
+
+enum status evolution_follow(struct evolution *e, struct bytes schemas)
+{
+    return follow_schemas(e, schemas, false);
+}
+
+enum status evolution_follow_resolved(struct evolution *e, struct bytes schemas)
+{
+    return follow_schemas(e, schemas, true);
 }
 
 enum status evolution_adopt(struct evolution *e, struct bytes columns)

@@ -1,4 +1,4 @@
-/* The keys of a map's cell. Private to cells.c. Pure. */
+/* The keys of a map's cell. Pure. */
 #pragma once
 
 #include "lib/record/cells.h"

@@ -1,4 +1,4 @@
-/* Which types are wider than others. A `struct column` stands for its type here. Private to evolve.c. Pure. */
+/* Which types are wider than others. A `struct column` stands for its type here. Pure. */
 #pragma once
 
 #include "lib/record/columns.h"

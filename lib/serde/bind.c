@@ -23,12 +23,13 @@ static const char *path_to(const struct binder *b, const char *path, struct byte
 }
 
 static void add_gap(struct binder *b, enum serde_gap_kind kind, const char *path,
-                    const struct serde_column *column)
+                    const struct serde_column *column, bool is_recent)
 {
     struct serde_gap *gap = b->gaps_end != NULL ? arena_take(b->arena, sizeof(*gap)) : NULL;
     if (gap != NULL) {
         const struct serde_gap **at = kind < SERDE_GAP_UNREAD ? b->columns_end : b->gaps_end;
-        *gap = (struct serde_gap){.next = *at, .kind = kind, .path = path, .column = column};
+        *gap = (struct serde_gap){
+            .next = *at, .kind = kind, .path = path, .column = column, .is_recent = is_recent};
         *at = gap;
         b->gaps_end = at == b->gaps_end ? &gap->next : b->gaps_end;
         b->columns_end = kind < SERDE_GAP_UNREAD ? &gap->next : b->columns_end;
@@ -159,7 +160,8 @@ static void bind_absent(struct binder *b, const struct serde_type *record, struc
                 known == NULL ? SERDE_GAP_UNKNOWN
                 : is_dropped  ? SERDE_GAP_DROPPED
                               : SERDE_GAP_NO_DEFAULT,
-                path_to(b, row.path, column->name), column);
+                path_to(b, row.path, column->name), column,
+                is_dropped && known->gone == b->version.rank);
     }
 }
 
@@ -177,7 +179,7 @@ static void bind_unread(struct binder *b, const struct serde_field *field, uint3
         b->version.format == SERDE_AVRO && from != BIND_ITSELF &&
         (field->fallback.size > 0 ? !serde_is(field->fallback, "null") : !field->is_optional);
     add_gap(b, has_default ? SERDE_GAP_UNREAD_DEFAULT : SERDE_GAP_UNREAD,
-            path_to(b, row.path, name), row.path[0] != '\0' ? row.column : NULL);
+            path_to(b, row.path, name), row.path[0] != '\0' ? row.column : NULL, false);
     if (b->keeps_unread) {
         out->parts[out->count] = as_written(field->type, from);
         end_part(b, out, name, field);

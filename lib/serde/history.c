@@ -96,6 +96,10 @@ static void add_facts(struct serde_history *h, struct known_field *field,
                       const struct known_field *facts)
 {
     lower_to(h, &field->first, facts->first);
+    if (facts->gone != 0 && (field->gone == 0 || facts->gone < field->gone)) {
+        field->gone = facts->gone;
+        h->changes++;
+    }
     raise_to(h, &field->kinds, field->kinds | facts->kinds);
     if (field->fallback.size == 0 && facts->fallback.size > 0) {
         field->fallback = arena_copy(&h->arena, facts->fallback);
@@ -338,10 +342,18 @@ static void learn_fields(struct learning *l, struct lesson lesson)
             join_names(h, add_name(h, lesson.known, field->aliases[k], 0, KNOWN_NEVER), known);
         }
         if ((known = known_identity(known)) != NULL) {
+            known->met = l->version->rank;
             learn_type(l, field->type, 0, known, false);
         }
         if (known != NULL && known->fallback.size == 0) {
             learn_default(l->version, field, known);
+        }
+    }
+    const struct known_field lack = {.first = KNOWN_NEVER, .gone = l->version->rank};
+    for (struct known_field *f = lesson.known != NULL ? lesson.known->fields : NULL; f != NULL;
+         f = f->next) {
+        if (f->same == NULL && f->first < lack.gone && f->met != lack.gone) {
+            add_facts(h, f, &lack);
         }
     }
 }
@@ -374,7 +386,7 @@ bool known_learn(struct known_version *version, const struct framing *record,
 /* ---- text ----
  *
  * {"newest": 7, "pinned": 5, "uuids": "BASE64", "types": [["Order", FIELD, ...], ...]}. A field is
- * [name, tag, since, the name of its identity], and an identity goes on with [kinds, type, default]. */
+ * [name, tag, since, the name of its identity], and an identity goes on with [kinds, type, default, gone]. */
 
 static void write_field(const struct known_field *field, struct json *json)
 {
@@ -388,6 +400,7 @@ static void write_field(const struct known_field *field, struct json *json)
         json_number(json, NULL, field->kinds);
         json_text(json, NULL, field->type != NULL ? field->type->name : bytes_of("", 0));
         json_text(json, NULL, field->fallback);
+        json_number(json, NULL, field->gone);
     }
     json_array_end(json);
 }
@@ -424,7 +437,7 @@ static uint32_t number_in(struct bytes text)
 
 static void merge_field(struct serde_history *h, struct known_type *type, const struct node *list)
 {
-    enum { NAME, TAG, SINCE, SAME, KINDS, TYPE, FALLBACK, PARTS };
+    enum { NAME, TAG, SINCE, SAME, KINDS, TYPE, FALLBACK, GONE, PARTS };
     struct bytes part[PARTS] = {{0}};
     const struct node *node = list->first;
     for (size_t i = 0; i < PARTS && node != NULL; i++, node = node->next) {
@@ -438,6 +451,7 @@ static void merge_field(struct serde_history *h, struct known_type *type, const 
         struct json_reader json = scan_of(part[FALLBACK], NULL);
         struct known_field facts = {
             .first = KNOWN_NEVER,
+            .gone = number_in(part[GONE]),
             .kinds = number_in(part[KINDS]),
             .type = part[TYPE].size > 0 ? add_type(h, bytes_of("", 0), part[TYPE]) : NULL};
         if (part[FALLBACK].size > 0 && !scan_value(&json, &facts.fallback)) {

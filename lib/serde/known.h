@@ -24,6 +24,8 @@ struct known_field {
     uint32_t since; /* the first version with this name; KNOWN_NEVER: it is only an alias */
     /* Of the identity: */
     uint32_t first; /* version with any of its names */
+    uint32_t gone;  /* the first later version without it; 0: there is none */
+    uint32_t met;   /* the version that was last learned with it; this is not stored */
     unsigned kinds;
     struct bytes fallback;   /* its default as serde_decode() writes values, or empty */
     struct known_type *type; /* of the records in it, even if their type is renamed; or NULL */

@@ -60,6 +60,7 @@ struct serde_gap {
     enum serde_gap_kind kind;
     const char *path;                  /* "ship.zip", in the reader's names */
     const struct serde_column *column; /* of an unread field: its row; NULL at the top level */
+    bool is_recent; /* with SERDE_GAP_DROPPED: no known version has lacked it before this one */
 };
 
 struct serde_resolution {

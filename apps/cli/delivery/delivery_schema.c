@@ -19,6 +19,7 @@
 #include "lib/record/evolve.h"
 #include "lib/record/moment.h"
 #include "lib/record/scan.h"
+#include "lib/serde/table.h"
 
 enum {
     SAMPLE_RECORDS = 1000,
@@ -185,7 +186,10 @@ struct sample {
     struct registry *registry; /* while the stream is read */
     struct error undecoded;    /* of the last record that a schema has not decoded */
     struct infer *infer;
-    struct buf schemas; /* of Debezium's events */
+    struct buf schemas;           /* of Debezium's events */
+    struct serde_writers writers; /* of Avro and Protobuf, while the registry is open */
+    struct evolution *evolution;  /* follows them; may be NULL */
+    bool is_stated;               /* the present record is of one of them */
     struct infer_counts counts;
     bool failed; /* out of memory */
     bool has_gzip, has_arrays, has_debezium;
@@ -199,6 +203,7 @@ static enum status sample_object(void *context, struct bytes object)
         (sample->has_keys || sample->format == INPUT_DEBEZIUM) && change_is_deletion(object);
     sample->bytes += object.size;
     sample->has_debezium |= debezium_is_event(object);
+    object = sample->is_stated ? bytes_of_string("{}") : object;
     if (is_skipped || sample->metadata.count == 0) {
         return is_skipped ? STATUS_OK : infer_add(sample->infer, object);
     }
@@ -238,6 +243,31 @@ static void sample_record(struct sample *sample, struct bytes record)
     sample->records++;
 }
 
+/* For a record that has been decoded. False: its schema states no columns. */
+static bool add_writer(struct sample *sample, const struct framing *framing, size_t size)
+{
+    const struct serde_schema *schema = NULL;
+    uint32_t number = 0;
+    sample->writers.reads_events = sample->format == INPUT_DEBEZIUM;
+    if (sample->registry != NULL &&
+        registry_find(sample->registry, framing, 0, &schema, &(struct error){0}) == STATUS_OK) {
+        sample->failed |=
+            serde_writers_add(&sample->writers, schema, framing, size, &number) != STATUS_OK;
+    }
+    return number != 0;
+}
+
+/* A field that was renamed gets one column, with the name that was met first. */
+static void follow_writers(struct sample *sample)
+{
+    AUTO(serde_history_release) struct serde_history history = {0};
+    sample->failed |=
+        sample->evolution != NULL &&
+        (serde_writers_learn(&sample->writers, &history) != STATUS_OK ||
+         serde_writers_follow(&sample->writers, sample->evolution, NULL) != STATUS_OK);
+    serde_writers_release(&sample->writers);
+}
+
 /* Fails if a schema cannot be had now. */
 static enum weir_status sample_framed(const struct program *program, struct sample *sample,
                                       struct bytes record, struct weir_error *error)
@@ -264,7 +294,9 @@ static enum weir_status sample_framed(const struct program *program, struct samp
         sample->records++;
     } else if (status == STATUS_OK || status == STATUS_NOT_FOUND) {
         struct bytes fields = serde_fields_of_rows(stated, sample->format == INPUT_DEBEZIUM);
-        sample->failed |= fields.size > 0 && !debezium_collect_schema(&sample->schemas, fields);
+        sample->is_stated = status == STATUS_OK && add_writer(sample, &framing, record.size);
+        sample->failed |= !sample->is_stated && fields.size > 0 &&
+                          !debezium_collect_schema(&sample->schemas, fields);
         sample_record(sample, status == STATUS_OK ? buf_bytes(&value) : record);
     } else {
         (void)snprintf(error->text, sizeof(error->text), "%s", why.text);
@@ -340,6 +372,7 @@ static enum weir_status sample_stream(const struct program *program, struct samp
         }
     }
     weir_stream_free(stream);
+    follow_writers(sample);
     registry_close(sample->registry);
     return status;
 }
@@ -383,11 +416,14 @@ static enum status infer_from_stream(const struct program *program, struct sampl
     if (sample->infer == NULL) {
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
+    AUTO(evolution_release)
+    struct evolution e = {.rules.key_count = sample->has_keys, .columns = &(struct columns){0}};
+    sample->evolution = &e;
     enum weir_status status = sample_stream(program, sample, &why);
+    sample->evolution = NULL;
     struct infer_counts counts = infer_counts(sample->infer);
     counts.rejected += sample->unreadable;
     sample->counts = counts;
-    AUTO(evolution_release) struct evolution e = {.columns = &(struct columns){0}};
     const struct evolve_sample taken = {.values = sample->infer,
                                         .adopted = sample->adopted,
                                         .schemas = buf_bytes(&sample->schemas),

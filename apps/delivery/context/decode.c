@@ -1,5 +1,6 @@
 #include "apps/delivery/context/decode.h"
 
+#include "apps/delivery/context/worker.h"
 #include "apps/delivery/record/tombstone.h"
 #include "lib/delivery/spec/metadata.h"
 #include "lib/record/details.h"
@@ -35,6 +36,50 @@ static enum status decode_part(struct registry *registry, const struct framing *
     return status == STATUS_NO_MEMORY ? STATUS_UNAVAILABLE : status;
 }
 
+bool target_resolves_schemas(const struct spec *spec, const struct target *target)
+{
+    return target_traits(target)->manages_table ||
+           (target_has_objects(target->type) && spec->columns[0] != '\0');
+}
+
+/* Functions, jq and splitters need JSON. A target that is missing may be a table. */
+static bool waits_for_columns(const struct spec *spec, struct decoding *room)
+{
+    if (room->spec != spec) {
+        struct place *place = place_find(room->worker, spec->own_target, spec->target);
+        room->spec = spec;
+        room->resolves = place == NULL || target_resolves_schemas(spec, &place->target);
+        place_drop(place);
+    }
+    return room->resolves && (spec->columns[0] != '\0' || spec->table[0] != '\0') &&
+           spec->function[0] == '\0' && !spec->has_expressions && !spec->routes &&
+           spec->split != SPEC_SPLIT_DELIMITER &&
+           (spec->input == INPUT_RAW || spec->input == INPUT_JSON || spec->input == INPUT_DEBEZIUM);
+}
+
+/* Partition keys and Debezium's envelope are read from JSON, also if the row is not. */
+static enum status decode_value(const struct spec *spec, struct registry *registry,
+                                const struct framing *framing, uint32_t wait_ms,
+                                struct decoding *room, struct record_decoded *out,
+                                struct error *error)
+{
+    enum status status = STATUS_OK;
+    if (registry != NULL && framing->problem == NULL && waits_for_columns(spec, room)) {
+        out->framing = *framing;
+        status = registry_find(registry, framing, wait_ms, &out->schema, error);
+        if (status == STATUS_OK && spec->key_count == 0 && spec->input != INPUT_DEBEZIUM &&
+            serde_is_row(out->schema, framing)) {
+            out->value = bytes_of_string("{}");
+            return STATUS_OK;
+        }
+    }
+    if (status == STATUS_OK) {
+        status = decode_part(registry, framing, wait_ms, &room->value, &out->stated, error);
+    }
+    out->value = status == STATUS_OK ? buf_bytes(&room->value) : out->value;
+    return status == STATUS_NO_MEMORY ? STATUS_UNAVAILABLE : status;
+}
+
 enum status record_decode(const struct spec *spec, struct registry *registry, uint32_t wait_ms,
                           struct source_record *record, struct decoding *room, struct error *error)
 {
@@ -48,12 +93,9 @@ enum status record_decode(const struct spec *spec, struct registry *registry, ui
     if ((!has_framed_key && !has_framed_value) || !spec_decodes(spec)) {
         return STATUS_OK;
     }
-    enum status status = has_framed_value ? decode_part(registry, &value, wait_ms, &room->value,
-                                                        &decoded.stated, error)
-                                          : STATUS_NOT_FOUND;
-    if (status == STATUS_OK) {
-        decoded.value = buf_bytes(&room->value);
-    }
+    enum status status = has_framed_value
+                             ? decode_value(spec, registry, &value, wait_ms, room, &decoded, error)
+                             : STATUS_NOT_FOUND;
     if ((status == STATUS_OK || status == STATUS_NOT_FOUND) && has_framed_key &&
         needs_key(spec, status == STATUS_OK ? decoded.value : record->data)) {
         part = "key";

@@ -6,12 +6,23 @@
 #include "apps/delivery/record/record.h"
 #include "apps/registry/registry.h"
 
-/* What a decoded record borrows from. Zeroed at first; it can serve one record after another. */
+struct worker;
+struct target;
+
+/* What a decoded record borrows from. Set `worker` in a zeroed struct; it can serve one record after
+ * another. */
 struct decoding {
+    struct worker *worker;
+    const struct spec
+        *spec; /* of the last record with a schema, and target_resolves_schemas() of it */
+    bool resolves;
     struct buf value, key;
     struct error failure;
 };
 void decoding_release(struct decoding *room);
+
+/* Whether Avro and Protobuf go to the target's columns by their schemas, and do not become JSON first. */
+bool target_resolves_schemas(const struct spec *spec, const struct target *target);
 
 /* Sets record->decoded, and replaces record->key by its JSON if the definition reads the key. `registry` is
  * the plan's, and may be NULL. A record that cannot be decoded is OK here, and record_add() rejects it.

@@ -72,6 +72,11 @@ void plan_drop(struct plan *plan)
     if (plan != NULL && atomic_fetch_sub(&plan->references, 1) == 1) {
         zone_free(plan->zone);
         registry_close(plan->registry);
+        if (plan->history != NULL) {
+            (void)pthread_mutex_destroy(&plan->history->lock);
+            serde_history_release(&plan->history->known);
+            free(plan->history);
+        }
         patterns_release(&plan->patterns);
         filter_free(plan->filter);
         columns_release(&plan->columns);
@@ -92,6 +97,25 @@ static enum status write_digest(struct plan *plan, struct error *error)
     }
     return spec == NULL || json.failed ? error_set(error, STATUS_NO_MEMORY, "out of memory")
                                        : STATUS_OK;
+}
+
+/* False: out of memory. */
+static bool open_registry(struct worker *worker, const struct weir_definition *from,
+                          struct plan *plan)
+{
+    struct plan_history *history = plan->history = calloc(1, sizeof(*history));
+    if (history == NULL) {
+        return false;
+    }
+    (void)pthread_mutex_init(&history->lock, NULL);
+    (void)snprintf(history->name, sizeof(history->name), "%s", from->name);
+    history->store = (struct history_store){.client = worker->client,
+                                            .kind = HISTORY_OF_DELIVERY,
+                                            .name = history->name,
+                                            .owner = from->id,
+                                            .timeout_ms = PLAN_CALL_MS};
+    plan->registry = registry_open(worker->client, plan->spec.registry);
+    return plan->registry != NULL;
 }
 
 static struct plan *plan_make(struct worker *worker, const struct weir_definition *from,
@@ -117,7 +141,7 @@ static struct plan *plan_make(struct worker *worker, const struct weir_definitio
                                 error);
     }
     if (status == STATUS_OK && plan->spec.registry[0] != '\0' &&
-        (plan->registry = registry_open(worker->client, plan->spec.registry)) == NULL) {
+        !open_registry(worker, from, plan)) {
         status = error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
     if (status == STATUS_OK && plan->spec.has_expressions) { /* else its records were all errors */

@@ -23,6 +23,7 @@
 #include "apps/delivery/record/bundle.h"
 #include "apps/delivery/sink/sink.h"
 #include "apps/delivery/window/window.h"
+#include "apps/registry/history.h"
 #include "apps/worker/counts.h"
 #include "apps/worker/watch.h"
 #include "base/list.h"
@@ -80,6 +81,14 @@ struct worker {
     struct schema_fetches *fetches; /* schemas.c's; NULL: there has been no registry */
 };
 
+/* What a delivery knows of its records' schemas. */
+struct plan_history {
+    pthread_mutex_t lock; /* is held while the controllers are asked */
+    struct serde_history known;
+    struct history_store store;
+    char name[SPEC_NAME_BYTES];
+};
+
 /* A version of a definition, for as long as a window needs it. */
 struct plan {
     atomic_uint references;
@@ -87,11 +96,12 @@ struct plan {
     struct spec spec;
     uint8_t digest[SHA256_BYTES]; /* of all in `spec` but where windows begin and end */
     struct zone *zone;
-    struct columns columns;    /* when the definition has any */
-    struct registry *registry; /* NULL: the definition names none */
-    struct filter *filter;     /* NULL: none */
-    struct patterns patterns;  /* these three: of a mapping */
-    bool scales;               /* its concurrency follows the queue's backlog */
+    struct columns columns;       /* when the definition has any */
+    struct registry *registry;    /* NULL: the definition names none */
+    struct plan_history *history; /* of that registry's schemas */
+    struct filter *filter;        /* NULL: none */
+    struct patterns patterns;     /* these three: of a mapping */
+    bool scales;                  /* its concurrency follows the queue's backlog */
     char failure_topic_arn[SPEC_NAME_BYTES * 3];
 };
 struct plan *plan_keep(struct plan *plan);

@@ -42,6 +42,7 @@ struct layout {
     int *rows; /* of each of them in `catalog` */
     struct bytes keys[SPEC_UNIQUE_KEYS_MAX];
     struct evolution evolution;
+    struct buf schemas;    /* that it has followed */
     struct buf statements; /* that change it */
     struct arena arena;    /* its `failed` stands for all memory */
 };
@@ -51,6 +52,7 @@ static void layout_release(struct layout *l)
     PQclear(l->catalog);
     columns_release(&l->columns);
     evolution_release(&l->evolution);
+    buf_release(&l->schemas);
     buf_release(&l->statements);
     arena_release(&l->arena);
 }
@@ -229,10 +231,10 @@ static void add_column(struct layout *l, const struct column *column)
 {
     const struct group *group = l->parcel->group;
     bool is_array = column->type == COLUMN_ARRAY && !column_is_nested(&column->children[0]) &&
-                    (group == NULL || group->schemas.size > 0 || !l->parcel->spec->infers_columns);
+                    (group == NULL || group_has_schemas(group) || !l->parcel->spec->infers_columns);
     const struct column *scalar = is_array ? &column->children[0] : column;
     const char *stated = group != NULL && scalar->type == COLUMN_STRING
-                             ? debezium_sql_type(group->schemas, column->spelling)
+                             ? debezium_sql_type(buf_bytes(&l->schemas), column->spelling)
                              : NULL;
     const char *name = in_quotes(l, bytes_of_string(column->database_name));
     layout_append(
@@ -259,6 +261,9 @@ static void plan_creation(struct layout *l)
 {
     const struct columns *columns = l->parcel->columns;
     const struct evolve_rules *rules = &l->evolution.rules;
+    AUTO(evolution_release) struct evolution stated = {.rules = *rules, .columns = columns};
+    l->arena.failed |= l->parcel->group != NULL &&
+                       evolving_follow_group(&stated, l->parcel->group, &l->schemas) != STATUS_OK;
     layout_append(l, &l->statements,
                   arena_format(&l->arena,
                                "CREATE TABLE %s (); COMMENT ON TABLE %s IS '" OWN_TABLE "'; ",
@@ -337,7 +342,7 @@ static enum status layout_plan(struct layout *l, struct error *error)
     enum status status = read_columns(l, error);
     if (status == STATUS_OK && l->is_own) {
         status = !infers                 ? evolution_declare(e, parcel->columns)
-                 : parcel->group != NULL ? evolution_follow(e, parcel->group->schemas)
+                 : parcel->group != NULL ? evolving_follow_group(e, parcel->group, &l->schemas)
                                          : STATUS_OK;
         plan_changes(l);
     }

@@ -7,6 +7,7 @@
 
 #include "apps/delivery/database/time_array.h"
 #include "apps/delivery/record/convert.h"
+#include "apps/delivery/record/decoded.h"
 #include "apps/delivery/record/tombstone.h"
 #include "base/array.h"
 #include "base/cleanup.h"
@@ -535,13 +536,20 @@ enum status rows_make(const struct parcel *parcel, struct rows *out, struct rece
                                 .unmatched = out->unmatched,
                                 .keeps_nested = true,
                                 .is_key = out->is_key};
+    AUTO(decoder_release)
+    struct decoder decoder = {
+        .group = parcel->group, .columns = parcel->columns, .documents = out->documents};
     AUTO(buf_release) struct buf scratch = {0};
     struct group_reader in = group_reader_at(parcel->group, 0);
     struct bytes record;
     const struct item *item;
     enum status status = STATUS_OK;
     while (status == STATUS_OK && (item = group_next(&in, &record)) != NULL) {
-        if (parcel->columns->count > 0) {
+        status = decoder_keep_json(&decoder, item, &record, &out->decoded, &receipt->failed);
+        if (status != STATUS_OK) {
+            receipt->refused++;
+            status = status == STATUS_CORRUPT ? STATUS_OK : status;
+        } else if (parcel->columns->count > 0) {
             status = add_objects(&reader, record, item, &scratch, out, receipt);
         } else {
             status = add_escaped(record, &out->text);
@@ -576,12 +584,6 @@ enum status rows_fill_gaps(struct rows *rows, const struct bytes *values)
     return status;
 }
 
-struct bytes rows_text(const struct rows *rows, size_t first, size_t count)
-{
-    size_t from = first == 0 ? 0 : rows->ends[first - 1];
-    return bytes_of(rows->text.data + from, count == 0 ? 0 : rows->ends[first + count - 1] - from);
-}
-
 void rows_release(struct rows *rows)
 {
     buf_release(&rows->text);
@@ -589,6 +591,7 @@ void rows_release(struct rows *rows)
     free(rows->gaps);
     free(rows->is_deletion);
     free(rows->records);
+    arena_release(&rows->decoded);
     free((void *)rows->items);
     *rows = (struct rows){0};
 }

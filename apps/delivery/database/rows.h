@@ -30,10 +30,12 @@ struct rows {
     const struct rows_column *table; /* one for each column of the definition */
     struct unmatched *unmatched;     /* counts the members without a column */
     const bool *is_key;              /* as in struct row_reader */
+    const struct columns *documents; /* as in struct decoder */
 
     struct buf text;
     size_t *ends; /* of each row in `text` */
     struct bytes *records;
+    struct arena decoded; /* those of them that were Avro or Protobuf */
     const struct item **items;
     bool *is_deletion; /* such a row has values only for its key */
     size_t count, capacity, deletion_count;
@@ -47,8 +49,13 @@ NODISCARD enum status rows_make(const struct parcel *parcel, struct rows *out,
                                 struct receipt *receipt);
 /* Puts a value into each gap; one whose `data` is NULL leaves the null. NO_MEMORY. */
 NODISCARD enum status rows_fill_gaps(struct rows *rows, const struct bytes *values);
-struct bytes rows_text(const struct rows *rows, size_t first, size_t count);
 void rows_release(struct rows *rows);
+
+static inline struct bytes rows_text(const struct rows *rows, size_t first, size_t count)
+{
+    size_t from = first == 0 ? 0 : rows->ends[first - 1];
+    return bytes_of(rows->text.data + from, count == 0 ? 0 : rows->ends[first + count - 1] - from);
+}
 
 /* Appends ("a", "b"): the columns that the rows have. NO_MEMORY. */
 NODISCARD enum status rows_columns(const struct columns *columns, struct buf *out);

@@ -133,6 +133,7 @@ static enum status load_open(struct load *load, struct error *error)
         return status;
     }
     if (load->of_table.count > 0) {
+        load->rows.documents = load->parcel->columns;
         load->followed = *load->parcel;
         load->followed.columns = &load->of_table;
         load->parcel = &load->followed;

@@ -4,6 +4,7 @@
 #include "apps/delivery/iceberg/manifest.h"
 #include "apps/delivery/parquet/words.h"
 #include "apps/delivery/record/convert.h"
+#include "apps/delivery/record/decoded.h"
 #include "apps/delivery/record/tombstone.h"
 #include "base/array.h"
 #include "base/check.h"
@@ -14,9 +15,14 @@
 /* In all open files together; each takes about 2 KiB before it has values. */
 enum { OPEN_COLUMNS_MAX = 8192 };
 
-/* JSON objects, borrowed from the records. */
+/* A row as its record has it: a JSON object, or all of an item with a writer. It is borrowed. */
+struct row_source {
+    struct bytes data;
+    const struct item *item;
+};
+
 struct objects {
-    struct bytes *at;
+    struct row_source *at;
     size_t count, capacity;
 };
 
@@ -32,6 +38,8 @@ struct filing {
     const struct iceberg_io *io;
     struct iceberg_files *out;
     struct row_reader reader, rereader; /* only the first counts unmatched members */
+    struct decoder decoder;
+    struct row_source source; /* of the current row */
     struct key_set keys;
     struct words partitions;     /* tuples */
     struct partition_rows *rows; /* by the number in `partitions` */
@@ -56,12 +64,13 @@ static void filing_release(struct filing *f)
     parquet_free(f->global_deletes);
     row_reader_release(&f->reader);
     row_reader_release(&f->rereader);
+    decoder_release(&f->decoder);
     words_release(&f->partitions);
     key_set_release(&f->keys);
     buf_release(&f->partition);
 }
 
-static enum status remember(struct objects *objects, struct bytes object)
+static enum status remember(struct objects *objects, struct row_source object)
 {
     if (!ARRAY_ROOM(objects->at, objects->count, objects->capacity)) {
         return STATUS_NO_MEMORY;
@@ -181,7 +190,7 @@ static enum status add_to_partition(struct filing *f, const struct row *row)
     }
     return number * f->writer->input.total < OPEN_COLUMNS_MAX
                ? add_to_files(f->writer, rows, row)
-               : remember(&rows->deferred, row->source);
+               : remember(&rows->deferred, f->source);
 }
 
 static enum status add_change(struct filing *f, const struct row *row)
@@ -211,42 +220,60 @@ static bool is_deletion_without_keys(const struct iceberg_writer *w, const struc
 
 /* `status` is what row_read() said. */
 static enum status apply_row(struct filing *f, const struct row *row, enum status status,
-                             const struct item *item)
+                             struct row_source source)
 {
+    const struct item *item = source.item;
+    f->source = source;
     if (status == STATUS_OK && is_deletion_without_keys(f->writer, row)) {
         status = error_set(&f->why, STATUS_VALIDATION,
                            "The record deletes a row, but the delivery has no unique keys.");
     } else if (status == STATUS_OK) {
         status = add_change(f, row);
     }
-    if (status == STATUS_INVALID || status == STATUS_VALIDATION) {
+    if (status == STATUS_INVALID || status == STATUS_VALIDATION || status == STATUS_CORRUPT) {
         if (tombstone_is_verbatim(row->source)) {
             return STATUS_OK;
         }
         f->out->rejected++;
-        return convert_fail(row->source, item, status, f->why.text, &f->out->failed);
+        return item->writer != 0
+                   ? decoder_fail(&f->decoder, item, source.data, status, f->why.text,
+                                  &f->out->failed)
+                   : convert_fail(row->source, item, status, f->why.text, &f->out->failed);
     }
     return status == STATUS_EXISTS ? STATUS_OK : status;
 }
 
 /* ---- records ---- */
 
-/* It has any number of objects. */
+static enum status read_source(struct filing *f, struct row_reader *reader,
+                               struct row_source source, struct row *out)
+{
+    return source.item->writer != 0
+               ? decoder_row(&f->decoder, reader, source.item, source.data, out, &f->why)
+               : row_read(reader, &source.data, out, &f->why);
+}
+
+/* JSON has any number of objects. */
 static enum status apply_record(struct filing *f, struct bytes record, const struct item *item)
 {
     enum status status = STATUS_OK, read;
     struct row row;
+    if (item->writer != 0) {
+        const struct row_source source = {record, item};
+        return apply_row(f, &row, read_source(f, &f->reader, source, &row), source);
+    }
     while (status == STATUS_OK &&
            (read = row_read(&f->reader, &record, &row, &f->why)) != STATUS_NOT_FOUND) {
+        const struct row_source source = {row.source, item};
         bool must_wait =
             f->writer->keys.count > 0 && read != STATUS_NO_MEMORY && scan_trimmed(record).size > 0;
-        status = must_wait ? remember(&f->earlier, row.source) : apply_row(f, &row, read, item);
+        status = must_wait ? remember(&f->earlier, source) : apply_row(f, &row, read, source);
     }
     while (status == STATUS_OK && f->earlier.count > 0) {
-        struct bytes object = f->earlier.at[--f->earlier.count];
-        read = row_read(&f->rereader, &object, &row, &f->why);
-        row.source = f->earlier.at[f->earlier.count];
-        status = apply_row(f, &row, read, item);
+        const struct row_source source = f->earlier.at[--f->earlier.count];
+        read = read_source(f, &f->rereader, source, &row);
+        row.source = source.data;
+        status = apply_row(f, &row, read, source);
     }
     return status;
 }
@@ -267,7 +294,7 @@ static enum status apply_backwards(struct filing *f, const struct group *group)
 {
     size_t offset = group_reader_at(group, group->records).offset;
     enum status status = STATUS_OK;
-    for (size_t i = group->records; offset > 0 && status == STATUS_OK; i--) {
+    for (size_t i = group->records; i > 0 && status == STATUS_OK; i--) {
         const struct item *item = &group->items[i - 1];
         offset -= (size_t)item->size + item->behind;
         status = apply_record(f, bytes_of(group->data.data + offset, item->size), item);
@@ -328,7 +355,7 @@ static enum status store_partition(struct filing *f, uint32_t number, struct err
     buf_release(&rows->keys);
     for (size_t i = 0; i < rows->deferred.count && status == STATUS_OK; i++) {
         struct row row;
-        status = row_read(&f->rereader, &rows->deferred.at[i], &row, &f->why);
+        status = read_source(f, &f->rereader, rows->deferred.at[i], &row);
         CHECK(status == STATUS_OK || status == STATUS_NO_MEMORY);
         status = status == STATUS_OK ? add_to_files(f->writer, rows, &row) : status;
     }
@@ -349,13 +376,15 @@ enum status iceberg_files_write(const struct iceberg_writer *writer,
                                 struct error *error)
 {
     AUTO(filing_release)
-    struct filing f = {.writer = writer,
-                       .io = io,
-                       .out = out,
-                       .reader = {.columns = &writer->input,
-                                  .is_key = writer->is_key,
-                                  .unmatched = &out->unmatched},
-                       .rereader = {.columns = &writer->input, .is_key = writer->is_key}};
+    struct filing f = {
+        .writer = writer,
+        .io = io,
+        .out = out,
+        .reader = {.columns = &writer->input,
+                   .is_key = writer->is_key,
+                   .unmatched = &out->unmatched},
+        .decoder = {.group = group_count > 0 ? groups[0] : NULL, .columns = &writer->input},
+        .rereader = {.columns = &writer->input, .is_key = writer->is_key}};
     bool has_keys = writer->keys.count > 0;
     enum status status = STATUS_OK;
     for (size_t i = 0; i < group_count && status == STATUS_OK; i++) {

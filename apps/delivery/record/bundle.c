@@ -193,6 +193,7 @@ void bundle_release(struct bundle *b)
 {
     buf_release(&b->inherited);
     buf_release(&b->schemas);
+    serde_writers_release(&b->writers);
     buf_release(&b->origins);
     buf_release(&b->sources);
     for (size_t i = 0; i < b->count; i++) {
@@ -204,6 +205,16 @@ void bundle_release(struct bundle *b)
     free(b->groups);
     hash_index_release(&b->index);
     *b = (struct bundle){0};
+}
+
+void bundle_complete(struct bundle *b, const struct spec *spec)
+{
+    for (size_t i = 0; i < b->count; i++) {
+        b->groups[i].schemas = buf_bytes(&b->schemas);
+        b->groups[i].origins = buf_bytes(&b->origins);
+        b->groups[i].writers = b->writers.count > 0 ? &b->writers : NULL;
+        b->groups[i].metadata = spec->metadata;
+    }
 }
 
 void group_set_digest(struct group *group, bool with_data)

@@ -11,6 +11,7 @@
 #include "base/sha256.h"
 #include "lib/delivery/name/prefix.h"
 #include "lib/delivery/spec/spec.h"
+#include "lib/serde/table.h"
 
 /* Groups that are neither: all records as they came, for the backup; and those that a function is
  * to see first. */
@@ -25,6 +26,8 @@ struct item {
     uint32_t origin_at;  /* 1 + where its details are in bundle.origins; 0: it has none */
     uint32_t size : 26;  /* of its data */
     uint32_t behind : 7; /* of the delimiter that follows */
+    /* Its number in bundle.writers, if its data is still Avro or Protobuf (decoded.h); otherwise 0. */
+    uint32_t writer : 25;
 };
 
 enum { ITEM_OFFSET_BITS = 48 };
@@ -66,6 +69,8 @@ struct group {
     struct buf partition_keys;  /* for a function: each record's, behind its size as u32 */
     struct bytes schemas;       /* the bundle's, once that is complete */
     struct bytes origins;       /* ditto, and while the group passes through a function */
+    const struct serde_writers *writers; /* ditto; NULL: the bundle has none */
+    const char *metadata;                /* with them: the definition's */
     bool has_digest;
     uint8_t digest[SHA256_BYTES]; /* of `id` and its records, for the name of its object */
 };
@@ -74,15 +79,16 @@ struct group {
 struct bundle {
     struct group *groups;
     size_t count, capacity;
-    struct hash_index index; /* of `groups` */
-    uint64_t bytes;          /* of memory that it takes; never falls */
-    uint64_t data_bytes;     /* of the records in all groups */
-    struct buf inherited;    /* for the first group that gets a record */
-    struct buf schemas;      /* that the records have stated: debezium_options.schemas */
-    struct buf origins;      /* the records' details, if the definition uses them: origin.h */
-    struct buf sources;      /* the records as they were read: source.h */
-    uint64_t filtered;       /* records that a filter or the function has left out */
-    struct item last;        /* of the data or errors that were added */
+    struct hash_index index;      /* of `groups` */
+    uint64_t bytes;               /* of memory that it takes; never falls */
+    uint64_t data_bytes;          /* of the records in all groups */
+    struct buf inherited;         /* for the first group that gets a record */
+    struct buf schemas;           /* that the records have stated: debezium_options.schemas */
+    struct serde_writers writers; /* of items; their schemas are those of the plan's registry */
+    struct buf origins;           /* the records' details, if the definition uses them: origin.h */
+    struct buf sources;           /* the records as they were read: source.h */
+    uint64_t filtered;            /* records that a filter or the function has left out */
+    struct item last;             /* of the data or errors that were added */
     bool has_last;
     bool may_share_positions; /* their positions did not always rise, as after a split */
     struct bundle_addition {  /* the last one */
@@ -107,6 +113,14 @@ struct bundle bundle_heir(struct bundle *bundle);
 
 /* Sets the digest of a complete group from its records' positions, and with `with_data` their data. */
 void group_set_digest(struct group *group, bool with_data);
+
+/* Whether any of the bundle's records has stated its types. */
+static inline bool group_has_schemas(const struct group *group)
+{
+    return group->schemas.size > 0 || group->writers != NULL;
+}
+/* Once the bundle is complete, lends each group what they share. `spec` is borrowed. */
+void bundle_complete(struct bundle *bundle, const struct spec *spec);
 
 /* The records of a group, one after another. */
 struct group_reader {

@@ -4,6 +4,7 @@
 
 #include "apps/delivery/orc/orc.h"
 #include "apps/delivery/parquet/parquet.h"
+#include "apps/delivery/record/decoded.h"
 #include "apps/delivery/record/evolving.h"
 #include "apps/delivery/record/failure.h"
 #include "base/cleanup.h"
@@ -112,6 +113,19 @@ static enum status add_record(struct row_reader *reader, struct bytes record,
     return status == STATUS_NOT_FOUND ? STATUS_OK : status;
 }
 
+static enum status add_encoded(struct decoder *decoder, struct row_reader *reader,
+                               struct bytes record, const struct item *item, struct file *to,
+                               struct buf *failed)
+{
+    struct error error;
+    struct row row;
+    enum status status = decoder_row(decoder, reader, item, record, &row, &error);
+    return status == STATUS_OK ? file_add(to, row.cells)
+           : status == STATUS_NO_MEMORY
+               ? status
+               : decoder_fail(decoder, item, record, status, error.text, failed);
+}
+
 static enum status convert_group(const struct spec *spec, const struct columns *columns,
                                  const struct group *group, struct buf *out, struct buf *failed,
                                  struct unmatched *unmatched)
@@ -119,12 +133,14 @@ static enum status convert_group(const struct spec *spec, const struct columns *
     AUTO(file_release) struct file to = {0};
     AUTO(row_reader_release)
     struct row_reader reader = {.columns = columns, .unmatched = unmatched};
+    AUTO(decoder_release) struct decoder decoder = {.group = group, .columns = columns};
     struct group_reader in = group_reader_at(group, 0);
     struct bytes record;
     const struct item *item;
     enum status status = file_new(spec, columns, out, &to) ? STATUS_OK : STATUS_NO_MEMORY;
     while (status == STATUS_OK && (item = group_next(&in, &record)) != NULL) {
-        status = add_record(&reader, record, item, &to, failed);
+        status = item->writer != 0 ? add_encoded(&decoder, &reader, record, item, &to, failed)
+                                   : add_record(&reader, record, item, &to, failed);
     }
     return status == STATUS_OK ? file_finish(&to) : status;
 }
@@ -140,7 +156,7 @@ static enum status convert_evolving(const struct spec *spec, const struct column
     struct evolution e = {.rules = evolving_rules(spec, EVOLVE_FILES, keys), .columns = columns};
     struct unmatched strays = {0};
     size_t size = out->size, failed_size = failed->size;
-    enum status status = evolution_follow(&e, group->schemas);
+    enum status status = evolving_follow_group(&e, group, NULL);
     status =
         status == STATUS_OK ? convert_group(spec, e.columns, group, out, failed, &strays) : status;
     unsigned changes = e.changes;

@@ -1,4 +1,4 @@
-/* JSON records into a file of rows: Parquet or ORC. */
+/* Records into a file of rows: Parquet or ORC. */
 #pragma once
 
 #include "apps/delivery/record/bundle.h"

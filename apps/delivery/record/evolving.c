@@ -1,6 +1,7 @@
 #include "apps/delivery/record/evolving.h"
 
-#include "lib/delivery/spec/metadata.h"
+#include "apps/delivery/record/decoded.h"
+#include "base/cleanup.h"
 
 static bool is_metadata_column(const void *writer, struct bytes name)
 {
@@ -23,13 +24,34 @@ struct evolve_rules evolving_rules(const struct spec *spec, enum evolve_target t
     return rules;
 }
 
-enum status evolving_see_group(struct evolution *evolution, const struct group *group)
+enum status evolving_follow_group(struct evolution *evolution, const struct group *group,
+                                  struct buf *schemas)
 {
+    enum status status =
+        schemas != NULL ? buf_append(schemas, group->schemas.data, group->schemas.size) : STATUS_OK;
+    if (status == STATUS_OK && group->writers != NULL) {
+        status = serde_writers_follow(group->writers, evolution, schemas);
+    }
+    return status == STATUS_OK ? evolution_follow(evolution, group->schemas) : status;
+}
+
+static enum status see_records(struct evolution *evolution, const struct group *group)
+{
+    AUTO(decoder_release) struct decoder decoder = {.group = group, .columns = evolution->columns};
     struct group_reader in = group_reader_at(group, 0);
     struct bytes record;
+    struct error why;
     enum status status = STATUS_OK;
-    while (status == STATUS_OK && group_next(&in, &record) != NULL) {
-        status = evolution_see(evolution, record);
+    for (const struct item *item;
+         status != STATUS_NO_MEMORY && (item = group_next(&in, &record)) != NULL;) {
+        status = item->writer != 0 ? decoder_json(&decoder, item, &record, &why) : STATUS_OK;
+        status = status == STATUS_OK ? evolution_see(evolution, record) : status;
     }
-    return status == STATUS_OK ? evolution_settle(evolution) : status;
+    return status;
+}
+
+enum status evolving_see_group(struct evolution *evolution, const struct group *group)
+{
+    return see_records(evolution, group) == STATUS_NO_MEMORY ? STATUS_NO_MEMORY
+                                                             : evolution_settle(evolution);
 }

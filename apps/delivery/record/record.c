@@ -26,6 +26,7 @@ struct arrival {
     struct record_key key;
     const struct record_keys *keys;
     struct bundle *bundle;
+    struct bytes encoded; /* what is stored of an item with a writer */
 };
 
 enum status record_fail(struct bytes data, const struct item *item, const char *code,
@@ -171,7 +172,8 @@ static enum status add_sorted(const struct arrival *a, struct bytes data)
             : bundle_group(a->bundle, NULL, values, spec->key_count, a->item->arrival_ms);
     enum status status =
         group == NULL ? STATUS_NO_MEMORY
-                      : bundle_add(a->bundle, group, data, delimiter_behind(spec, data), a->item);
+                      : bundle_add(a->bundle, group, a->item->writer != 0 ? a->encoded : data,
+                                   delimiter_behind(spec, data), a->item);
     return status == STATUS_OK && (spec->invokes || spec->into[0] != '\0')
                ? bundle_add_partition_key(a->bundle, group, a->partition_key)
                : status;
@@ -405,15 +407,26 @@ struct source_record source_record_of(const struct weir_read_record *record,
 }
 
 /* A function may change the types. */
-static enum status add_decoded(const struct arrival *a, const struct record_decoded *decoded)
+static enum status add_decoded(struct arrival a, const struct record_decoded *decoded)
 {
-    struct bytes fields = serde_fields_of_rows(decoded->stated, a->spec->input == INPUT_DEBEZIUM);
-    if (fields.size > 0 && a->spec->function[0] == '\0' &&
-        !debezium_collect_schema(&a->bundle->schemas, fields)) {
+    struct item item = *a.item;
+    struct serde_writers *writers = &a.bundle->writers;
+    uint32_t writer = 0;
+    if (tombstone_applies(a.spec, decoded->value)) {
+        return add_tombstone(&a, decoded->value);
+    }
+    writers->reads_events = a.spec->input == INPUT_DEBEZIUM;
+    struct bytes fields = serde_fields_of_rows(decoded->stated, writers->reads_events);
+    if ((decoded->schema != NULL && decoded->value.data[0] == '{' &&
+         serde_writers_add(writers, decoded->schema, &decoded->framing, a.encoded.size, &writer) !=
+             STATUS_OK) ||
+        (writer == 0 && fields.size > 0 && a.spec->function[0] == '\0' &&
+         !debezium_collect_schema(&a.bundle->schemas, fields))) {
         return STATUS_NO_MEMORY;
     }
-    return tombstone_applies(a->spec, decoded->value) ? add_tombstone(a, decoded->value)
-                                                      : split(a, decoded->value);
+    item.writer = writer & ((1U << 25) - 1);
+    a.item = &item;
+    return split(&a, decoded->value);
 }
 
 /* Whether its details say more than its partition key and its arrival time. */
@@ -438,9 +451,12 @@ enum status record_add(const struct spec *spec, const struct columns *columns,
                               .item = item,
                               .partition_key = record->partition_key,
                               .key = record->key,
-                              .bundle = bundle};
+                              .bundle = bundle,
+                              .encoded = data};
+    own.writer = 0;
     /* A tombstone that is decoded later, after a correction or in a redrive, needs its key. */
     bool keeps_details = spec_uses_details(spec) || record->decoded.failure != NULL ||
+                         record->decoded.framing.header != NULL ||
                          (spec->into[0] != '\0' && has_own_details(record, item));
     enum status status = keeps_details && record->details != NULL
                              ? origin_keep(record->details, record->key.text, bundle, item)
@@ -456,7 +472,7 @@ enum status record_add(const struct spec *spec, const struct columns *columns,
         return fail(&a, data, DECODING_ERROR, record->decoded.failure);
     }
     if (status == STATUS_OK && record->decoded.value.size > 0) {
-        return add_decoded(&a, &record->decoded);
+        return add_decoded(a, &record->decoded);
     }
     if (status == STATUS_OK && tombstone_applies(spec, data)) {
         return add_tombstone(&a, data);

@@ -9,7 +9,6 @@
 #include "lib/record/key.h"
 
 struct columns;
-struct serde_stated;
 
 /* Partition keys that a function has given to a record, or expressions have made of it. */
 struct record_keys {
@@ -29,6 +28,10 @@ struct source_record {
         struct bytes value;                /* JSON that stands for `data`; or empty */
         const struct serde_stated *stated; /* of that value; may be NULL */
         const char *failure;               /* why the record is rejected; or NULL */
+        /* If it is set, the record may be decoded when its columns are known. `value` then only serves
+         * the steps before that, and is an empty object if none of them reads it. */
+        const struct serde_schema *schema;
+        struct framing framing;
     } decoded;
 };
 

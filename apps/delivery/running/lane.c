@@ -524,7 +524,7 @@ static bool take_record(struct lane *lane, const struct weir_read_record *record
 void lane_take(struct lane *lane, const struct weir_delivery *records)
 {
     struct delivery *delivery = lane->delivery;
-    AUTO(decoding_release) struct decoding room = {0};
+    AUTO(decoding_release) struct decoding room = {.worker = lane->delivery->worker};
     uint64_t count = 0, bytes = 0;
     (void)pthread_mutex_lock(&lane->lock);
     lane->behind_records = records->behind_records + records->count; /* in case one has to wait */

@@ -207,8 +207,8 @@ static void count_results(struct keeping *k, const struct group *group)
         }
         if (at < k->count && item_compare(&k->list[at].failure.item, item) == 0) {
             k->list[at].results++;
-            k->list[at].is_item =
-                group->error_type != NULL || is_same_text(data, k->list[at].failure.record);
+            k->list[at].is_item = group->error_type != NULL || item->writer != 0 ||
+                                  is_same_text(data, k->list[at].failure.record);
         }
     }
 }

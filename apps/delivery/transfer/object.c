@@ -4,7 +4,7 @@
 
 #include "apps/delivery/format/format.h"
 #include "apps/delivery/record/convert.h"
-#include "apps/delivery/record/failure.h"
+#include "apps/delivery/record/decoded.h"
 #include "apps/delivery/record/reason.h"
 #include "apps/delivery/transfer/object.h"
 #include "base/cleanup.h"
@@ -123,15 +123,30 @@ enum status object_refuse(const struct group *group, const char *code, const cha
     const struct item *item;
     enum status status = STATUS_OK;
     while (status == STATUS_OK && (item = group_next(&in, &record)) != NULL) {
-        const struct failure failure = {.type = FAILED_PROCESSING,
-                                        .code = code,
-                                        .text = text,
-                                        .record = record,
-                                        .attempts = 1,
-                                        .item = *item,
-                                        .ended_ms = item->arrival_ms};
+        struct failure failure = {.type = FAILED_PROCESSING,
+                                  .code = code,
+                                  .text = text,
+                                  .record = record,
+                                  .attempts = 1,
+                                  .item = *item,
+                                  .ended_ms = item->arrival_ms};
+        decoder_keep_origin(group, &failure);
         status = failure_write(&failure, failed);
     }
+    return status;
+}
+
+/* The target was missing or a table when the records came. */
+static enum status pack_as_json(enum format_kind format, const struct group *group, struct buf *out)
+{
+    struct group decoded;
+    enum status status = group_as_json(group, &decoded);
+    if (status == STATUS_OK) {
+        status = format == FORMAT_PLAIN ? buf_append(out, decoded.data.data, decoded.data.size)
+                                        : format_pack(format, buf_bytes(&decoded.data), out);
+    }
+    buf_release(&decoded.data);
+    free(decoded.items);
     return status;
 }
 
@@ -160,6 +175,10 @@ enum status object_make(const char *delivery, const struct plan *plan,
         status = convert_counting(spec, &plan->columns, group, &out->packed, &out->failed,
                                   &out->unmatched, &out->notices);
         out->body = buf_bytes(&out->packed);
+    } else if (group->writers != NULL && out->is_data) {
+        status = pack_as_json(dress.format, group, &out->packed);
+        out->body = buf_bytes(&out->packed);
+        out->encoding = format_encoding(dress.format);
     } else if (dress.format == FORMAT_PLAIN) {
         out->body = buf_bytes(&group->data);
     } else {

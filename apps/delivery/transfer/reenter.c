@@ -82,7 +82,7 @@ static enum status decode_until_done(const struct entering *e, struct source_rec
 static enum status enter_with_key(const struct entering *e, enum stage stage,
                                   struct source_record source, const struct item *item)
 {
-    AUTO(decoding_release) struct decoding room = {0};
+    AUTO(decoding_release) struct decoding room = {.worker = e->transfer->worker};
     AUTO(buf_release) struct buf copy = {0};
     struct bundle *bundle = e->transfer->bundle;
     struct bytes kept = origin_of(buf_bytes(&bundle->origins), item);
@@ -107,6 +107,11 @@ static enum status enter(const struct entering *e, enum stage stage, struct byte
     enum spec_unpack wanted = e->transfer->plan->spec.unpack;
     if ((stage >= STAGE_PASSED) != e->takes_passed) {
         return STATUS_OK;
+    }
+    /* A row that has waited for its columns is still Avro or Protobuf. */
+    if (stage == STAGE_OBJECT && e->from->spec->registry[0] != '\0' &&
+        (item->writer != 0 || record.size == 0 || record.data[0] != '{')) {
+        stage = STAGE_RAW;
     }
     if (stage == STAGE_ROUTED) {
         return enter_routed(e, record, item);
@@ -150,6 +155,7 @@ static enum status enter_error(const struct entering *e, struct bytes line, cons
         failure.partition_key = e->from->partition_keys[item->index];
     }
     struct item restored = *item;
+    restored.writer = 0;
     enum status status = origin_restore(failure.origin, e->transfer->bundle, &restored);
     return status == STATUS_OK ? enter(e, stage_of(e->from->spec, failure.code), failure.record,
                                        failure.partition_key, &restored)

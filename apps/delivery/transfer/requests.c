@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "apps/delivery/function/function.h"
+#include "apps/delivery/record/decoded.h"
 #include "apps/delivery/record/reason.h"
 #include "apps/delivery/transfer/destination.h"
 #include "apps/delivery/transfer/keep.h"
@@ -100,6 +101,8 @@ static struct progress *progress_new(struct transfer *t, size_t number)
 void progress_free(struct progress *p)
 {
     if (p != NULL) {
+        buf_release(&p->decoded.data);
+        free(p->decoded.items);
         free(p->receipt.states);
         receipt_release(&p->receipt);
         set_destination(p, &before_first_attempt);
@@ -135,6 +138,7 @@ enum status progress_refuse(struct progress *p, size_t first, size_t count, cons
                                   .attempts = p->retry.attempts + 1};
         failure.item = *group_next(&in, &failure.record);
         failure.ended_ms = failure.item.arrival_ms;
+        decoder_keep_origin(p->group, &failure);
         if (p->receipt.states[at] == RECORD_PENDING) {
             status = failure_write(&failure, &p->receipt.failed);
             p->receipt.refused += status == STATUS_OK;
@@ -534,6 +538,11 @@ enum sent send_records(const struct sending *s, size_t number)
         if (place == NULL || target_has_objects(place->target.type)) {
             place_drop(place);
             return SENT_ELSEWHERE;
+        }
+        if (p->group->writers != NULL && !target_resolves_schemas(&s->plan->spec, &place->target)) {
+            enum status status = group_as_json(p->group, &p->decoded);
+            CHECK(status == STATUS_OK); /* as in transfer_send() */
+            p->group = &p->decoded;
         }
         follow_backup(s, place, p);
         enum status status = STATUS_OK;

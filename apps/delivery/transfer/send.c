@@ -517,10 +517,10 @@ bool transfer_send(struct transfer *t)
         if (t->second_try == NULL) { /* records that fail again leave it, and must change no name */
             digest_groups(t);
         }
-        for (size_t i = 0; i < t->group_count; i++) {
-            t->bundle->groups[i].schemas = buf_bytes(&t->bundle->schemas);
-            t->bundle->groups[i].origins = buf_bytes(&t->bundle->origins);
-        }
+        bundle_complete(t->bundle, &t->plan->spec);
+    }
+    if (!transfer_learn_schemas(t)) {
+        return false;
     }
     while (send_part(t)) {
         if (t->part == WINDOW_ERRORS) {

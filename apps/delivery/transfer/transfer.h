@@ -11,6 +11,7 @@
  *     give_up.c   the limits of an event source mapping
  *     reenter.c   records of one version are processed under another
  *     counts.c    what became of the records
+ *     history.c   what the delivery knows of its schemas
  *     flaws.c     what a table lacks
  *
  * A transfer belongs to one thread; transfer_send() has helpers while it runs. */
@@ -187,6 +188,11 @@ void transfer_count_rejected(struct transfer *transfer, const struct group *grou
 /* After the whole window, and before its checkpoint. Blocks. False: stopped. */
 bool transfer_store_counts(struct transfer *transfer, const struct window_span *span);
 
+/* ---- history.c ---- */
+
+/* False: stopped, as in transfer_retry(). */
+bool transfer_learn_schemas(struct transfer *t);
+
 /* ---- flaws.c; any thread of the transfer ---- */
 
 /* Of a group that is sent. */
@@ -203,6 +209,7 @@ void transfer_write_flaws(struct transfer *t, uint64_t rejected, struct flow_fla
 
 /* A group on its way, request by request. */
 struct progress {
+    struct group decoded; /* `group` is this copy if the target does not resolve schemas */
     const struct group *group;
     size_t number;     /* of the group in its bundle */
     size_t first;      /* no record before it is pending */

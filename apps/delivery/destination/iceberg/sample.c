@@ -2,6 +2,7 @@
 
 #include "apps/analytics/stated/stated.h"
 #include "apps/delivery/function/function.h"
+#include "apps/delivery/record/decoded.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/trace.h"
@@ -21,7 +22,8 @@ struct sample {
     const struct plan *plan;
     const atomic_bool *stop;
     struct infer *infer;
-    struct buf schemas; /* as in struct bundle */
+    struct buf schemas; /* these two: as in struct bundle */
+    struct serde_writers writers;
     struct decoding room;
     struct column_notices notices;
     struct weir_reader_options from;
@@ -38,9 +40,15 @@ static void sample_group(struct sample *sample, const struct group *group)
 {
     struct group_reader in = group_reader_at(group, 0);
     struct bytes record;
-    while (!sample->failed && group_next(&in, &record) != NULL) {
-        sample->failed = !sample_skips(&sample->plan->spec, record) &&
-                         infer_add(sample->infer, record) != STATUS_OK;
+    AUTO(buf_release) struct buf metadata = {0};
+    for (const struct item *item; !sample->failed && (item = group_next(&in, &record)) != NULL;) {
+        metadata.size = 0;
+        if (item->writer != 0) { /* its schema states the other columns */
+            sample->failed = decoder_metadata(group, item, &metadata) != STATUS_OK;
+            record = buf_bytes(&metadata);
+        }
+        sample->failed |= !sample_skips(&sample->plan->spec, record) &&
+                          infer_add(sample->infer, record) != STATUS_OK;
     }
 }
 
@@ -48,7 +56,8 @@ static void sample_group(struct sample *sample, const struct group *group)
 static uint64_t sample_record(struct sample *sample, const struct weir_read_record *record,
                               const struct weir_record_details *details)
 {
-    AUTO(bundle_release) struct bundle bundle = {.schemas = sample->schemas};
+    AUTO(bundle_release)
+    struct bundle bundle = {.schemas = sample->schemas, .writers = sample->writers};
     const struct plan *plan = sample->plan;
     const struct item item = {.arrival_ms = record->position.arrival_ms};
     struct source_record source = source_record_of(record, details);
@@ -59,14 +68,17 @@ static uint64_t sample_record(struct sample *sample, const struct weir_read_reco
                                     &source, &sample->room, &(struct error){0}) == STATUS_OK;
     sample->failed |= is_decoded && plan_wants_record(plan, record) &&
                       record_add(&plan->spec, &plan->columns, &source, &item, &bundle) != STATUS_OK;
-    sample->schemas = bundle.schemas;
-    bundle.schemas = (struct buf){0};
+    bundle_complete(&bundle, &plan->spec);
     for (size_t i = 0; i < bundle.count; i++) {
         if (group_is_in(&bundle.groups[i], WINDOW_DATA)) {
             sample_group(sample, &bundle.groups[i]);
             bytes += bundle.groups[i].data.size;
         }
     }
+    sample->schemas = bundle.schemas;
+    sample->writers = bundle.writers;
+    bundle.schemas = (struct buf){0};
+    bundle.writers = (struct serde_writers){0};
     return bytes;
 }
 
@@ -130,6 +142,20 @@ static void sample_release(struct sample *sample)
     infer_free(sample->infer);
     decoding_release(&sample->room);
     buf_release(&sample->schemas);
+    serde_writers_release(&sample->writers);
+}
+
+/* The group's schemas come first, since the delivery's history is sure to know their names. */
+static enum status follow_writers(struct sample *sample, const struct group *group,
+                                  struct evolution *e)
+{
+    AUTO(serde_history_release) struct serde_history history = {0};
+    const struct serde_writers *own = group != NULL ? group->writers : NULL;
+    enum status status =
+        own != NULL ? serde_history_merge(&history, buf_bytes(&own->history)) : STATUS_OK;
+    status = status == STATUS_OK ? serde_writers_learn(&sample->writers, &history) : status;
+    status = status == STATUS_OK && own != NULL ? serde_writers_follow(own, e, NULL) : status;
+    return status == STATUS_OK ? serde_writers_follow(&sample->writers, e, NULL) : status;
 }
 
 enum status sample_declared_types(struct worker *worker, const struct spec *spec, struct buf *out,
@@ -153,7 +179,11 @@ static enum status take_sample(struct sample *sample, const struct group *group,
                                struct columns *out, struct error *error)
 {
     const struct spec *spec = &sample->plan->spec;
-    AUTO(evolution_release) struct evolution e = {.columns = out};
+    struct bytes keys[SPEC_UNIQUE_KEYS_MAX];
+    AUTO(evolution_release)
+    struct evolution e = {.rules = {.keys = keys, .key_count = spec_unique_keys(spec, keys)},
+                          .columns = out};
+    sample->room.worker = sample->worker;
     enum status status = STATUS_OK;
     sample->from.confirm_tip = sample->from.deaggregate = sample->from.uncounted = true;
     sample->infer = infer_new();
@@ -178,7 +208,8 @@ static enum status take_sample(struct sample *sample, const struct group *group,
                                         .has_keys = spec->unique_keys[0] != '\0',
                                         .has_deletions = spec->input == INPUT_DEBEZIUM &&
                                                          spec->function[0] == '\0'};
-    if (sample->failed || evolution_take_sample(&e, &taken) != STATUS_OK) {
+    if (sample->failed || follow_writers(sample, group, &e) != STATUS_OK ||
+        evolution_take_sample(&e, &taken) != STATUS_OK) {
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
     sample->notices = e.notices;

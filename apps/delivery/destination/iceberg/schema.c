@@ -92,7 +92,7 @@ static enum status alteration_plan(struct alteration *a, const struct plan *plan
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
     status = has_declared_change(&plan->spec) ? evolution_declare(e, &plan->columns)
-             : source.kind == SCHEMA_STATED   ? evolution_follow(e, group->schemas)
+             : source.kind == SCHEMA_STATED   ? evolving_follow_group(e, group, NULL)
                                               : evolving_see_group(e, group);
     if (status == STATUS_OK && e->changes > 0) {
         iceberg_schema_next(table, &a->before, e->columns, &a->schema);
@@ -109,7 +109,7 @@ enum status schema_update(const struct plan *plan, const struct catalog *catalog
     bool is_due = has_declared_change(&plan->spec)
                       ? source.kind == SCHEMA_STATED
                       : schema_evolves(&plan->spec, table) &&
-                            (source.kind == SCHEMA_VALUES || group->schemas.size > 0);
+                            (source.kind == SCHEMA_VALUES || group_has_schemas(group));
     enum status status = is_due ? STATUS_STALE : STATUS_OK;
     struct error why = {0};
     for (int attempt = 0; status == STATUS_STALE && attempt < SCHEMA_ATTEMPTS; attempt++) {
