@@ -78,8 +78,8 @@ enum format_role {
     X(ESCROW, "escrow", 2, 1, FORMAT_OF_CONTROLLERS)                                               \
     /* The file `stamps` (controller/active/cluster/stamps_file.h). */                             \
     X(STAMPS, "stamps", 1, 1, FORMAT_OF_CONTROLLERS)                                               \
-    /* The archive (apps/archivist/core/object.h): 2 holes, 3 ordinals, 4 compressed states. */    \
-    X(ARCHIVE, "archive", 4, 1, FORMAT_OF_WORKERS)                                                 \
+    /* apps/archivist/core/object.h: 2 holes, 3 ordinals, 4 compressed states, 5 encryption. */    \
+    X(ARCHIVE, "archive", 5, 1, FORMAT_OF_WORKERS)                                                 \
     /* What a delivery stores with a prepared window (apps/delivery/window/window.h). */           \
     X(WINDOW_NOTE, "window-note", 3, 1, FORMAT_OF_WORKERS)                                         \
     /* Positions in the properties of a table (apps/delivery/catalog/marks.h). */                  \

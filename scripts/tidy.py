@@ -35,6 +35,7 @@ LAYERS = {
     "lib/http": "proto/net",
     "lib/analytics": "lib/aws",
     "lib/archive": "proto/schema",
+    "lib/archive_file": "lib/delivery/spec proto/schema",
     "lib/flow": "proto/schema",
     "lib/usage": "lib/record lib/record/file lib/team proto/schema",
     "lib/identity": "proto/schema",
@@ -102,7 +103,7 @@ LAYERS = {
     "controller/core/scaling": "controller/core",
     "controller/core/site": "lib/archive proto/schema",
     "controller/raft": "proto/rpc proto/net proto/schema",
-    "controller/state/secret": "",
+    "controller/state/secret": "lib/archive_file",
     "controller/state/db": "lib/access lib/team lib/usage lib/archive lib/dynamodb proto/schema",
     "controller/state": "lib/access controller/state/db controller/core/election controller/core/moves controller/core proto/schema",
     "controller/state/command": "lib/team lib/identity lib/flow lib/iam lib/access lib/archive lib/delivery/spec lib/dynamodb proto/wire proto/schema "
@@ -124,7 +125,7 @@ LAYERS = {
                       "lib/access lib/iam lib/iam/rights lib/aws lib/delivery/spec lib/dynamodb lib/process proto/net proto/schema "
                       "controller/active controller/active/* "
                       "controller/gateway controller/raft controller/context controller/core controller/core/lease controller/state controller/state/secret",
-    "controller/server": "lib/process proto/rpc proto/net controller/raft controller/state/db controller/rpc controller/state/secret",
+    "controller/server": "lib/archive_file lib/process proto/rpc proto/net controller/raft controller/state/db controller/rpc controller/state/secret",
     "client/include/weir": "",
     "client/cluster": "proto/net proto/route proto/schema",
     "client/handle": "proto/wire proto/net client/cluster",
@@ -160,7 +161,8 @@ PARTS = {
     "apps/analytics": "lib/flow apps/worker lib/sql/* lib/delivery/name lib/delivery/spec lib/analytics lib/aws lib/http lib/process client/reader "
                       "lib/kafka_batch "
                       "client/admin client/producer lib/record apps/registry apps/rejected proto/schema",
-    "apps/archivist": "apps/worker lib/objects client/admin client/cluster client/handle lib/archive lib/delivery/spec lib/process proto/*",
+    "apps/archivist": "controller/state/secret lib/archive_file "
+                      "apps/worker lib/objects client/admin client/cluster client/handle lib/archive lib/delivery/spec lib/process proto/*",
     "apps/delivery": "apps/worker lib/access lib/flow apps/topics/server lib/aws lib/topics lib/delivery/* lib/objects lib/http lib/process lib/gzip "
                      "apps/analytics/live lib/kafka_batch proto/codec proto/wire "
                      "apps/analytics/snapshots apps/analytics/stated apps/registry apps/rejected client/admin lib/function lib/record lib/serde proto/schema "
@@ -188,7 +190,8 @@ PUBLIC = ("lib/serde/framed.h", "lib/serde/resolve.h", "lib/serde/value.h", "lib
           "lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/sql/value/rules.h",
           *(f"apps/delivery/iceberg/{name}.h" for name in ("cache", "create", "list", "metadata", "writer")),
           "apps/analytics/schedule/coordinator.h", "apps/analytics/schedule/shares.h", "apps/worker/turnstile.h",
-          "apps/delivery/window/precedence.h",
+          "apps/delivery/window/precedence.h", "controller/state/secret/archive_key.h",
+          *(f"lib/archive_file/{name}.h" for name in ("cipher", "state_bundle", "state_file")),
           "client/admin/stream_details.h", "client/queue/on_behalf.h", "client/producer/marks.h", "client/producer/strict.h",
           "client/producer/stall.h", "client/producer/transcode.h",
           "client/admin/app_group.h", "client/admin/stream_key.h", "client/admin/stream_history.h", "client/consumer/memo.h", "lib/function/attempt.h",

@@ -336,9 +336,9 @@ static enum status start(struct server *server, struct error *error)
             TRACE_WARNING, "server",
             "restore-file is ignored: this controller has rejoined a running cluster. To restore, stop all controllers and empty their directories");
     } else if (status == STATUS_OK && config->restore_file[0] != '\0' && server->start == NULL) {
-        status =
-            server_restore(config->restore_file, config->restore_from_archive, config->data_dir,
-                           net_tls_identity(server->tls)->cluster, &server->restored, error);
+        status = server_restore(config->restore_file, server->secrets, config->restore_from_archive,
+                                config->data_dir, net_tls_identity(server->tls)->cluster,
+                                &server->restored, error);
     }
     if (status != STATUS_OK) {
         return status;

@@ -7,6 +7,8 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/cleanup.h"
@@ -15,6 +17,8 @@
 #include "controller/raft/backup.h"
 #include "controller/server/server.h"
 #include "controller/state/db/db.h"
+#include "controller/state/secret/archive_key.h"
+#include "lib/archive_file/state_bundle.h"
 
 enum {
     TERM_JUMP = 1 << 20,
@@ -63,6 +67,51 @@ static enum status mark(const char *directory, const char *name, const char *mar
     return fd >= 0 && write(fd, marker, size) == (ssize_t)size && fsync(fd) == 0
                ? STATUS_OK
                : failed(error, path);
+}
+
+/* Replaces *fd by a file in memory with the backup. */
+static enum status decrypt_bundle(int *fd, const char *file, const struct secret_ring *secrets,
+                                  struct error *error)
+{
+    AUTO(cipher_keys_free) struct cipher_keys *keys = secret_archive_keys(secrets);
+    AUTO(buf_release) struct buf backup = {0};
+    struct error why = {0};
+    struct stat st = {0};
+    void *data = keys == NULL || fstat(*fd, &st) != 0
+                     ? MAP_FAILED
+                     : mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_PRIVATE, *fd, 0);
+    if (data == MAP_FAILED) {
+        return failed(error, file);
+    }
+    enum status status = state_bundle_open(bytes_of(data, (size_t)st.st_size), keys, &backup, &why);
+    (void)munmap(data, (size_t)st.st_size);
+    if (status != STATUS_OK) {
+        return error_set(error, STATUS_INVALID, "%s: %s", file, why.text);
+    }
+    close_fd(fd);
+    *fd = memfd_create("backup", MFD_CLOEXEC);
+    for (size_t at = 0; at < backup.size;) {
+        ssize_t put = pwrite(*fd, backup.data + at, backup.size - at, (off_t)at);
+        if (put <= 0) {
+            return failed(error, file);
+        }
+        at += (size_t)put;
+    }
+    return STATUS_OK;
+}
+
+/* The file is a backup, or what fetch-state has left encrypted. */
+static enum status open_backup(const char *file, const struct secret_ring *secrets, int *out_fd,
+                               struct error *error)
+{
+    char magic[sizeof(STATE_BUNDLE_MAGIC)] = "";
+    *out_fd = open(file, O_RDONLY | O_CLOEXEC);
+    if (*out_fd < 0) {
+        return failed(error, file);
+    }
+    return pread(*out_fd, magic, sizeof(magic) - 1, 0) > 0 && strcmp(magic, STATE_BUNDLE_MAGIC) == 0
+               ? decrypt_bundle(out_fd, file, secrets, error)
+               : STATUS_OK;
 }
 
 static enum status read_head(int fd, const char *file, const uint8_t cluster[CLUSTER_ID_BYTES],
@@ -148,7 +197,8 @@ static enum status reject_directory(const char *directory, const struct backup_h
                      directory);
 }
 
-static enum status restore_with(const char *file, bool from_archive, const Weir__SiteStart *start,
+static enum status restore_with(const char *file, const struct secret_ring *secrets,
+                                bool from_archive, const Weir__SiteStart *start,
                                 const char *directory, const uint8_t cluster[CLUSTER_ID_BYTES],
                                 struct raft_node_restored *out, struct error *error)
 {
@@ -157,8 +207,9 @@ static enum status restore_with(const char *file, bool from_archive, const Weir_
     uint64_t index = 0;
     (void)snprintf(log, sizeof(log), "%s/raft.db", directory);
     (void)snprintf(state, sizeof(state), "%s/restore.db", directory);
-    AUTO(close_fd) int fd = open(file, O_RDONLY | O_CLOEXEC);
-    enum status status = fd < 0 ? failed(error, file) : read_head(fd, file, cluster, &head, error);
+    AUTO(close_fd) int fd = -1;
+    enum status status = open_backup(file, secrets, &fd, error);
+    status = status == STATUS_OK ? read_head(fd, file, cluster, &head, error) : status;
     if (was_restored_from(directory, file) &&
         (status != STATUS_OK || !began_with(directory, &head))) {
         trace(TRACE_WARNING, "server",
@@ -211,16 +262,16 @@ static enum status restore_with(const char *file, bool from_archive, const Weir_
     return status;
 }
 
-enum status server_restore(const char *file, bool from_archive, const char *directory,
-                           const uint8_t cluster[CLUSTER_ID_BYTES], struct raft_node_restored *out,
-                           struct error *error)
+enum status server_restore(const char *file, const struct secret_ring *secrets, bool from_archive,
+                           const char *directory, const uint8_t cluster[CLUSTER_ID_BYTES],
+                           struct raft_node_restored *out, struct error *error)
 {
-    return restore_with(file, from_archive, NULL, directory, cluster, out, error);
+    return restore_with(file, secrets, from_archive, NULL, directory, cluster, out, error);
 }
 
 enum status server_restore_for_site(const char *file, const Weir__SiteStart *start,
                                     const char *directory, const uint8_t cluster[CLUSTER_ID_BYTES],
                                     struct raft_node_restored *out, struct error *error)
 {
-    return restore_with(file, true, start, directory, cluster, out, error);
+    return restore_with(file, NULL, true, start, directory, cluster, out, error);
 }

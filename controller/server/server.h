@@ -9,6 +9,7 @@
 #include "base/limits.h"
 #include "base/status.h"
 #include "controller/raft/raft.h"
+#include "controller/state/secret/secret.h"
 
 /* ---- configuration: docs/reference/configuration.md has every key ---- */
 
@@ -102,6 +103,7 @@ NODISCARD enum status server_rejoin_finish(const char *path, uint64_t *boot, uin
  * no log yet, and says with what Raft begins. Numbers that may have been given out after the backup
  * are jumped over. When the directory was begun with this very backup before, nothing is done but
  * to say it again. Once its log has begun, the file may be deleted or overwritten.
+ * `secrets`, which may be NULL, opens a state that fetch-state has left encrypted.
  * `from_archive`: the brokers are lost too, and their shards come from the archive.
  *
  * INVALID        no backup, a newer one than this version understands, or the directory has a log;
@@ -109,7 +111,8 @@ NODISCARD enum status server_rejoin_finish(const char *path, uint64_t *boot, uin
  * CORRUPT        it is damaged
  * WRONG_CLUSTER  it is of another cluster
  * IO */
-NODISCARD enum status server_restore(const char *file, bool from_archive, const char *directory,
+NODISCARD enum status server_restore(const char *file, const struct secret_ring *secrets,
+                                     bool from_archive, const char *directory,
                                      const uint8_t cluster[CLUSTER_ID_BYTES],
                                      struct raft_node_restored *out, struct error *error);
 

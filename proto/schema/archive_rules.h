@@ -12,6 +12,24 @@
 /* A shard that comes back empty begins at the offset `generation << ARCHIVE_EMPTY_SHIFT`. */
 enum { ARCHIVE_EMPTY_SHIFT = 40 };
 
+/* A90: workers encrypt all that they upload. */
+static inline bool archive_is_encrypted(const Weir__ArchiveSettings *archive)
+{
+    return archive != NULL && archive->n_keys > 0;
+}
+
+/* NULL: the archive has no key with that ID. */
+static inline const Weir__ArchiveKey *archive_find_key(const Weir__ArchiveSettings *archive,
+                                                       uint32_t id)
+{
+    for (size_t i = 0; i < archive->n_keys; i++) {
+        if (archive->keys[i]->id == id) {
+            return archive->keys[i];
+        }
+    }
+    return NULL;
+}
+
 /* A50: the stream is not archived, and `archive set --all` asks for it. */
 static inline bool archive_would_cover(const Weir__ArchiveSettings *archive,
                                        const Weir__StreamAttributes *stream)

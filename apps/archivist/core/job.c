@@ -135,7 +135,7 @@ enum status job_put_object(struct archive_job *job, enum archive_kind kind, stru
     CHECK(job_has_lease(job) && body.size <= ARCHIVE_OBJECT_BYTES);
     object->line = job->view.line;
     object->lease = job->tenure->lease;
-    object->attempt = job->tenure->attempt;
+    object->attempt = archive_view_attempt(&job->view, job->tenure->attempt);
     object->bytes = body.size;
     sha256_of(body, object->hash);
     const struct archive_name name = archive_name_of(job->row.shard, kind, object);

@@ -16,6 +16,7 @@ struct archive_view {
     const uint64_t *old_lines; /* the newest first; borrowed */
     size_t old_line_count;
     bool owns_old_lines, is_from_archive;
+    bool is_encrypted; /* new objects get names that say so */
     bool is_restoring; /* some row is BEHIND or RESTORING */
     uint64_t state_ms; /* the store has a state with all changes before this time; 0: not known */
     uint64_t local_ms, retention_ms; /* of the shard's stream */
@@ -32,6 +33,12 @@ struct archive_view {
     size_t restored_cut_count;
     bool is_own_log; /* the shard is Weir's own, such as a ledger, so those cuts apply to it */
 };
+
+/* The attempt for the name of a new object. */
+static inline uint64_t archive_view_attempt(const struct archive_view *view, uint64_t count)
+{
+    return count | (view->is_encrypted ? ARCHIVE_ATTEMPT_ENCRYPTED : 0);
+}
 
 /* What a sweep leaves for the next mark. */
 struct archive_swept {

@@ -188,7 +188,7 @@ enum status join_packs(struct archive_job *job, struct archive_shelf *shelf,
         return STATUS_OK;
     }
     joined->first = sources[0].last != 0 ? sources[0].first : sources[0].attempt;
-    joined->attempt = ++shelf->joins;
+    joined->attempt = archive_view_attempt(&job->view, ++shelf->joins);
     enum status status = encode_joined(&j, &body, &out->left_out);
     status = status == STATUS_OK ? buf_append(&out->sources, sources, *count * sizeof(*sources))
                                  : status;

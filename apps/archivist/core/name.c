@@ -4,6 +4,8 @@
 #include <stdlib.h>
 
 #include "apps/archivist/core/object.h"
+#include "lib/archive/claim.h"
+#include "lib/archive/site_name.h"
 
 #define HEX_DIGITS "0123456789abcdef"
 
@@ -118,8 +120,18 @@ uint64_t archive_name_index(const char *name)
                : strtoull(last + 2 + TIME_DIGITS, NULL, 10);
 }
 
+bool archive_state_is_encrypted(const char *name)
+{
+    const char *last = strrchr(name, '/');
+    return last != NULL && strstr(last, ARCHIVE_STATE_ENCRYPTED) != NULL;
+}
+
 bool archive_state_is_newer(const char *name, const char *than)
 {
+    if (archive_state_is_encrypted(name) != archive_state_is_encrypted(than) &&
+        archive_name_time(name) != 0 && archive_name_time(than) != 0) {
+        return archive_state_is_encrypted(name);
+    }
     uint64_t index = archive_name_index(name), other = archive_name_index(than);
     return index != other ? index > other : archive_name_time(name) > archive_name_time(than);
 }
@@ -170,4 +182,35 @@ bool archive_name_parse(const char *name, uint64_t shard, enum archive_kind *out
     out->lease = take_number(&at);
     out->attempt = take_number(&at);
     return out->line != 0 && strcmp(archive_name_of(shard, *out_kind, out).text, name) == 0;
+}
+
+static bool begins(const char *text, const char *with)
+{
+    return strncmp(text, with, strlen(with)) == 0;
+}
+
+/* The attempt is the third part of a pack's name, and the last of the others'. */
+enum archive_cipher archive_name_cipher(const char *name)
+{
+    if (begins(name, CLAIM_PREFIX) || begins(name, SITE_REPORT_PREFIX)) {
+        return ARCHIVE_SHARED;
+    }
+    if (archive_name_line(name) == 0 || name[LINE_DIGITS] != '/') {
+        return ARCHIVE_PUBLIC;
+    }
+    const char *folder = name + LINE_DIGITS + 1, *file = strrchr(name, '/'), *dash = NULL;
+    if (begins(folder, "state/")) {
+        return archive_state_is_encrypted(name) ? ARCHIVE_ENCRYPTED : ARCHIVE_CLEAR;
+    }
+    if (begins(folder, "packs/")) {
+        dash = strchr(file, '-');
+        dash = dash != NULL ? strchr(dash + 1, '-') : NULL;
+    } else if (folder[0] >= '0' && folder[0] <= '9') {
+        dash = strrchr(file, '-');
+    } else {
+        return ARCHIVE_PUBLIC;
+    }
+    return dash != NULL && (strtoull(dash + 1, NULL, 16) & ARCHIVE_ATTEMPT_ENCRYPTED) != 0
+               ? ARCHIVE_ENCRYPTED
+               : ARCHIVE_CLEAR;
 }

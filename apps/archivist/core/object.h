@@ -82,10 +82,26 @@ bool archive_name_span(const char *name, struct archive_pack_span *out);
 
 /* The last log entry in a state, or the one that a cut needs; 0: it is neither. */
 uint64_t archive_name_index(const char *name);
-/* Orders the states of a line, whatever the clocks did. `than` may be "". */
+/* Orders the states of a line, whatever the clocks did. None in plaintext is newer than an encrypted
+ * one. `than` may be "". */
 bool archive_state_is_newer(const char *name, const char *than);
 /* Ends the name of a state or a cut that was uploaded before all of its records (A23). */
 #define ARCHIVE_STATE_AHEAD ".ahead"
+
+/* A92: a name says whether its object is encrypted. That of a piece, page, head or pack has this bit
+ * in its attempt, and that of a state has this text after its index. */
+#define ARCHIVE_ATTEMPT_ENCRYPTED (UINT64_C(1) << 62)
+#define ARCHIVE_STATE_ENCRYPTED   ".enc"
+
+enum archive_cipher {
+    ARCHIVE_PUBLIC, /* it holds nothing to hide, such as a cut or the marker */
+    ARCHIVE_CLEAR,  /* records or metadata, not encrypted */
+    ARCHIVE_ENCRYPTED,
+    ARCHIVE_SHARED, /* a claim or a report, whose first bytes say whether it is encrypted */
+};
+enum archive_cipher archive_name_cipher(const char *name);
+/* `name` may have anything before its last slash. */
+bool archive_state_is_encrypted(const char *name);
 
 /* ---- searches ---- */
 

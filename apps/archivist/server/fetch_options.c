@@ -59,3 +59,13 @@ enum status fetch_make_target(const struct fetch_options *o, struct target *t, s
     enum status status = o->ca_file[0] != '\0' ? read_ca(o->ca_file, t, error) : STATUS_OK;
     return status == STATUS_OK ? target_check(t, error) : status;
 }
+
+enum status fetch_check_options(const struct fetch_options *o, struct error *error)
+{
+    if (o->list && (o->dry_run || o->state[0] != '\0' || o->out[0] != '\0')) {
+        return error_set(error, STATUS_INVALID, "--list takes no --state, --dry-run or --out");
+    }
+    return o->list || o->dry_run || o->out[0] != '\0'
+               ? STATUS_OK
+               : error_set(error, STATUS_INVALID, "--out is required: the file to write");
+}

@@ -8,7 +8,8 @@
 struct fetch_options {
     char *credentials_file, *target, *proxy, *proxy_hosts;
     char *s3, *region, *ca_file, *folder, *bucket, *prefix, *cluster, *line, *state, *out;
-    bool path_style, list, dry_run, json;
+    char *cluster_key_file;
+    bool allow_clear, path_style, list, dry_run, json;
 };
 
 /* False: it does not fit. `text` may be NULL. */
@@ -22,3 +23,5 @@ static inline bool copy_text(char *to, size_t size, const char *text)
 
 NODISCARD enum status fetch_make_target(const struct fetch_options *o, struct target *t,
                                         struct error *error);
+/* INVALID: they do not go together. */
+NODISCARD enum status fetch_check_options(const struct fetch_options *o, struct error *error);

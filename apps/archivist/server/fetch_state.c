@@ -1,7 +1,5 @@
 /* weir-archivist fetch-state: the first step of a restore. It finds a whole copy of the
  * controllers' state in a store, and needs nothing of the lost cluster. */
-#include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -9,8 +7,8 @@
 
 #include <curl/curl.h>
 
+#include "apps/archivist/server/fetch_files.h"
 #include "apps/archivist/server/fetch_options.h"
-#include "apps/archivist/server/state_file.h"
 #include "apps/archivist/server/worker.h"
 #include "base/array.h"
 #include "base/cleanup.h"
@@ -18,13 +16,11 @@
 #include "base/date.h"
 #include "base/json.h"
 #include "lib/archive/location.h"
+#include "lib/archive_file/state_bundle.h"
+#include "lib/archive_file/state_file.h"
 #include "lib/objects/proxy.h"
 
-enum {
-    KEY_BYTES = 1024,
-    PART_BYTES = 8 * 1024 * 1024,
-    TIME_BYTES = 32,
-};
+enum { KEY_BYTES = 1024, PART_BYTES = 8 * 1024 * 1024, TIME_BYTES = 32 };
 
 #define TIME_FORMAT "%Y-%m-%d %H:%M:%S UTC"
 
@@ -48,6 +44,10 @@ static const struct config_key keys[] = {
     KEY("prefix", CONFIG_STRING, prefix, "", "as in weirctl archive set"),
     KEY("cluster", CONFIG_STRING, cluster, "", "the cluster's UUID, if the store has several"),
     KEY("line", CONFIG_STRING, line, "", "the line, if the cluster was restored before"),
+    KEY("cluster-key-file", CONFIG_STRING, cluster_key_file, "",
+        "decrypts the state; empty: the controllers do that when they restore it"),
+    KEY("allow-clear", CONFIG_BOOL, allow_clear, "false",
+        "with that key: also take a state that is not encrypted"),
     KEY("list", CONFIG_BOOL, list, "false", "only list the line's states, the newest first"),
     KEY("state", CONFIG_STRING, state, "", "one of those; empty: the newest"),
     KEY("dry-run", CONFIG_BOOL, dry_run, "false", "only count what it lacks of the newest"),
@@ -83,6 +83,8 @@ struct search {
     struct founds lines;  /* the newest state of each */
     struct founds states; /* of the last line that had any, the newest first */
     size_t prefix_bytes;
+    struct cipher_keys *keys; /* NULL: encrypted states stay so */
+    bool refuses_clear;
     bool is_quiet; /* a standby repeats the search, and tells nobody of what it has passed over */
     struct json json;
     struct error error;
@@ -232,12 +234,25 @@ static bool is_ahead(const struct found *state)
     return strstr(name_of(state), ARCHIVE_STATE_AHEAD) != NULL;
 }
 
+/* "LINE/state/NAME" */
+static const char *name_in_cluster(const struct found *state)
+{
+    return name_of(state) - strlen("0123456789abcdef/state/");
+}
+
+/* It is downloaded as it is, for the controllers to open. */
+static bool stays_encrypted(const struct search *s, const struct found *state)
+{
+    return s->keys == NULL && archive_state_is_encrypted(state->key);
+}
+
 static void write_state(struct json *json, const struct found *state)
 {
     json_string(json, "state", name_of(state));
     json_number(json, "time_ms", archive_name_time(state->key));
     json_number(json, "bytes", state->bytes);
     json_bool(json, "is_ahead", is_ahead(state));
+    json_bool(json, "is_encrypted", archive_state_is_encrypted(state->key));
 }
 
 static void list_states(struct search *s)
@@ -267,7 +282,16 @@ static enum status download(struct search *s, const struct found *state, struct 
         status = objects_get_range(s->objects, &s->target, &object,
                                    (struct objects_range){at, PART_BYTES}, out, &s->error);
     }
-    return status == STATUS_OK ? state_file_open(out, &s->error) : status;
+    if (status != STATUS_OK || !archive_state_is_encrypted(state->key)) {
+        return status == STATUS_OK ? state_file_open(out, &s->error) : status;
+    }
+    if (stays_encrypted(s, state)) {
+        return cipher_is_whole(buf_bytes(out)) ? STATUS_OK : STATUS_CORRUPT;
+    }
+    status = state_file_decrypt(s->keys, name_in_cluster(state), out, &s->error);
+    return status != STATUS_DENIED ? status
+           : s->is_quiet           ? error_set(&s->error, STATUS_KEY_DENIED, STANDBY_LOCKED_TEXT)
+                                   : (s->error.status = STATUS_KEY_DENIED);
 }
 
 /* The state of that name, or with "" the newest whole one. NULL: s->error says why there is none. */
@@ -276,8 +300,17 @@ static const struct found *fetch(struct search *s, const char *name, struct buf 
     (void)error_set(&s->error, STATUS_NOT_FOUND, "there is no state %s: --list shows them", name);
     for (size_t i = 0; i < s->states.count; i++) {
         const struct found *state = &s->states.items[i];
-        if (name[0] != '\0' && strcmp(name, name_of(state)) != 0) {
+        if (name[0] != '\0' ? strcmp(name, name_of(state)) != 0
+                            : archive_state_is_encrypted(state->key) !=
+                                  archive_state_is_encrypted(s->states.items->key)) {
             continue;
+        }
+        if (s->refuses_clear && !archive_state_is_encrypted(state->key)) {
+            (void)error_set(&s->error, STATUS_DENIED,
+                            "the state %s is not encrypted, so the store could have made it up. If "
+                            "it is from before the upgrade to 2.0, pass --allow-clear",
+                            name_of(state));
+            return NULL;
         }
         enum status status = download(s, state, out);
         if (status != STATUS_CORRUPT && status != STATUS_NOT_FOUND) {
@@ -298,51 +331,37 @@ static enum status fetch_consistent(struct search *s, const struct found *ahead,
                                     const struct found **out, struct buf *body)
 {
     for (*out = ahead + 1; *out < s->states.items + s->states.count; (*out)++) {
-        enum status status = is_ahead(*out) ? STATUS_NOT_FOUND : download(s, *out, body);
-        if (status != STATUS_CORRUPT && status != STATUS_NOT_FOUND && status != STATUS_DENIED) {
+        bool fits = !is_ahead(*out) && archive_state_is_encrypted((*out)->key) ==
+                                           archive_state_is_encrypted(ahead->key);
+        enum status status = fits ? download(s, *out, body) : STATUS_NOT_FOUND;
+        if (status != STATUS_CORRUPT && status != STATUS_NOT_FOUND && status != STATUS_DENIED &&
+            status != STATUS_KEY_DENIED) {
             return status;
         }
     }
     return STATUS_NOT_FOUND;
 }
 
-static enum status rewind_positions(struct search *s, const struct found *ahead, struct buf *body)
+/* Downloads the state whose positions one that is ahead gets. NULL in *out: there is none. */
+static enum status fetch_positions(struct search *s, const struct found *ahead,
+                                   const struct found **out, struct buf *body)
 {
-    AUTO(buf_release) struct buf old = {0};
-    AUTO(buf_release) struct buf joined = {0};
-    const struct found *consistent = NULL;
-    enum status status = fetch_consistent(s, ahead, &consistent, &old);
-    if (status == STATUS_NOT_FOUND && s->is_quiet) {
-        return STATUS_OK;
-    }
-    if (status == STATUS_NOT_FOUND) {
+    enum status status = fetch_consistent(s, ahead, out, body);
+    *out = status == STATUS_OK ? *out : NULL;
+    if (status == STATUS_NOT_FOUND && !s->is_quiet) {
         (void)fprintf(stderr,
                       "warning: some shard could not be uploaded before this state or any older "
                       "one, so consumers and SQL may not repeat what they had put there\n");
-        return STATUS_OK;
-    }
-    if (status == STATUS_OK && buf_append(&joined, body->data, STATE_HEAD_BYTES) != STATUS_OK) {
-        status = error_set(&s->error, STATUS_NO_MEMORY, "out of memory");
-    }
-    status = status == STATUS_OK ? rewind_state(state_file_database(body),
-                                                state_file_database(&old), &joined, &s->error)
-                                 : status;
-    status = status == STATUS_OK ? state_file_rehash(&joined, &s->error) : status;
-    if (status == STATUS_OK && !s->is_quiet) {
+    } else if (status == STATUS_OK && !s->is_quiet) {
         char when[TIME_BYTES];
-        date_write(when, sizeof(when), TIME_FORMAT, archive_name_time(consistent->key));
+        date_write(when, sizeof(when), TIME_FORMAT, archive_name_time((*out)->key));
         (void)fprintf(stderr,
                       "note: some shard could not be uploaded before this state, so consumers "
                       "and SQL go back to their positions of %s\n",
                       when);
-        json_string(&s->json, "positions_of", name_of(consistent));
+        json_string(&s->json, "positions_of", name_of(*out));
     }
-    if (status == STATUS_OK) {
-        buf_release(body);
-        *body = joined;
-        joined = (struct buf){0};
-    }
-    return status;
+    return status == STATUS_NOT_FOUND ? STATUS_OK : status;
 }
 
 /* ---- the state's cut ---- */
@@ -362,9 +381,8 @@ static enum status consider_cut(void *context, const char *key, uint64_t bytes)
     return STATUS_OK;
 }
 
-/* Adds the latest cut that fits the state to its head, if there is one. */
-static enum status add_cut(struct search *s, const struct found *state, struct buf *body,
-                           struct cut_search *out)
+/* The latest cut that fits the state, if there is one. */
+static enum status find_cut(struct search *s, const struct found *state, struct cut_search *out)
 {
     char prefix[KEY_BYTES + 8], after[sizeof(prefix) + TIME_BYTES];
     int line_bytes = (int)(name_of(state) - state->key) - (int)strlen("state/");
@@ -376,10 +394,37 @@ static enum status add_cut(struct search *s, const struct found *state, struct b
                                             .after = after,
                                             .visit = consider_cut,
                                             .context = out};
-    enum status status = objects_each(s->objects, &s->target, &listing, &s->error);
-    return status == STATUS_OK && out->best[0] != '\0'
-               ? state_file_add_cut(body, archive_name_time(out->best), &s->error)
-               : status;
+    return objects_each(s->objects, &s->target, &listing, &s->error);
+}
+
+static struct stored_state as_stored(const struct found *state, const struct buf *body)
+{
+    return (struct stored_state){bytes_of_string(state != NULL ? name_in_cluster(state) : ""),
+                                 state != NULL ? buf_bytes(body) : (struct bytes){0}};
+}
+
+/* Makes a downloaded state the file for a restore: with its consumers' positions, and its cut. */
+static enum status complete(struct search *s, const struct found *state, struct buf *body,
+                            struct cut_search *out)
+{
+    AUTO(buf_release) struct buf old = {0};
+    const struct found *consistent = NULL;
+    enum status status = is_ahead(state) ? fetch_positions(s, state, &consistent, &old) : STATUS_OK;
+    status = status == STATUS_OK ? find_cut(s, state, out) : status;
+    if (status != STATUS_OK) {
+        return status;
+    }
+    uint64_t cut_ms = archive_name_time(out->best);
+    if (stays_encrypted(s, state)) {
+        AUTO(buf_release) struct buf chosen = *body;
+        *body = (struct buf){0};
+        const struct state_bundle bundle = {cut_ms, as_stored(state, &chosen),
+                                            as_stored(consistent, &old)};
+        return state_bundle_write(&bundle, body, &s->error);
+    }
+    status = consistent != NULL ? state_file_rewind(body, &old, &s->error) : STATUS_OK;
+    return status == STATUS_OK && cut_ms != 0 ? state_file_add_cut(body, cut_ms, &s->error)
+                                              : status;
 }
 
 static void describe_cut(struct search *s, const char *cut)
@@ -407,8 +452,7 @@ static enum status fetch_of_line(struct search *s, const char *line, const char 
         return status;
     }
     const struct found *state = fetch(s, name, &out->file);
-    if (state == NULL || (is_ahead(state) && rewind_positions(s, state, &out->file) != STATUS_OK) ||
-        add_cut(s, state, &out->file, &cut) != STATUS_OK) {
+    if (state == NULL || complete(s, state, &out->file, &cut) != STATUS_OK) {
         return s->error.status;
     }
     (void)copy_text(out->name, sizeof(out->name), name_of(state));
@@ -426,6 +470,7 @@ enum status fetch_state_of_line(struct lane *lane, uint64_t line, const char *na
     }
     s->is_quiet = true;
     s->objects = lane->objects;
+    s->keys = lane->worker->keys;
     s->target = lane->location.target;
     memcpy(s->location.bucket, lane->location.bucket, sizeof(s->location.bucket));
     (void)snprintf(prefix, sizeof(prefix), "%s%016" PRIx64 "/", lane->location.root, line);
@@ -440,22 +485,6 @@ enum status fetch_state_of_line(struct lane *lane, uint64_t line, const char *na
 }
 
 /* ---- the result ---- */
-
-static enum status write_file(const char *out, struct bytes body, struct error *error)
-{
-    char path[4096];
-    (void)snprintf(path, sizeof(path), "%s.part", out);
-    AUTO(close_fd) int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    for (ssize_t put; fd >= 0 && body.size > 0 && (put = write(fd, body.data, body.size)) > 0;) {
-        body = bytes_of(body.data + put, body.size - (size_t)put);
-    }
-    if (fd >= 0 && body.size == 0 && fsync(fd) == 0 && rename(path, out) == 0) {
-        return STATUS_OK;
-    }
-    (void)error_set(error, STATUS_IO, "cannot write %s: %s", out, strerror(errno));
-    (void)unlink(path);
-    return STATUS_IO;
-}
 
 static enum status count_loss(struct search *s, const struct found *state, const struct buf *body)
 {
@@ -479,11 +508,17 @@ static enum status take_state(struct search *s)
     const struct fetch_options *o = s->options;
     AUTO(buf_release) struct buf body = {0};
     struct cut_search cut;
+    if (o->dry_run && stays_encrypted(s, s->states.items)) {
+        return error_set(&s->error, STATUS_INVALID, "--dry-run needs --cluster-key-file");
+    }
     const struct found *state = fetch(s, o->state, &body);
-    if (state == NULL || (is_ahead(state) && rewind_positions(s, state, &body) != STATUS_OK) ||
-        add_cut(s, state, &body, &cut) != STATUS_OK ||
-        (!o->dry_run && write_file(o->out, buf_bytes(&body), &s->error) != STATUS_OK)) {
+    if (state == NULL || complete(s, state, &body, &cut) != STATUS_OK ||
+        (!o->dry_run && fetch_write_file(o->out, buf_bytes(&body), &s->error) != STATUS_OK)) {
         return s->error.status;
+    }
+    if (!archive_state_is_encrypted(state->key) && !o->allow_clear) {
+        (void)fputs("warning: the store could have forged this state: it is not encrypted\n",
+                    stderr);
     }
     write_state(&s->json, state);
     if (!o->json) {
@@ -494,16 +529,6 @@ static enum status take_state(struct search *s)
         describe_cut(s, cut.best);
     }
     return o->dry_run ? count_loss(s, state, &body) : STATUS_OK;
-}
-
-static enum status check_options(const struct fetch_options *o, struct error *error)
-{
-    if (o->list && (o->dry_run || o->state[0] != '\0' || o->out[0] != '\0')) {
-        return error_set(error, STATUS_INVALID, "--list takes no --state, --dry-run or --out");
-    }
-    return o->list || o->dry_run || o->out[0] != '\0'
-               ? STATUS_OK
-               : error_set(error, STATUS_INVALID, "--out is required: the file to write");
 }
 
 static enum status run(struct search *s)
@@ -536,7 +561,7 @@ int fetch_state_main(int argc, char **argv)
     if (status == STATUS_OK && action == CONFIG_EXIT) {
         return EXIT_SUCCESS;
     }
-    status = status == STATUS_OK ? check_options(&options, &s.error) : status;
+    status = status == STATUS_OK ? fetch_check_options(&options, &s.error) : status;
     status =
         status == STATUS_OK ? proxy_check(options.proxy, options.proxy_hosts, &s.error) : status;
     /* The address is the operator's own, so it may be on this machine. */
@@ -557,7 +582,13 @@ int fetch_state_main(int argc, char **argv)
         status = search_all(&s);
     }
     status = status == STATUS_OK ? choose_line(&s) : status;
+    if (status == STATUS_OK && options.cluster_key_file[0] != '\0') {
+        s.refuses_clear = !options.allow_clear;
+        status = fetch_read_keys(options.cluster_key_file, s.states.items[0].key + s.prefix_bytes,
+                                 &s.keys, &s.error);
+    }
     status = status == STATUS_OK ? run(&s) : status;
+    cipher_keys_free(&s.keys);
     objects_free(s.objects);
     if (status != STATUS_OK) {
         (void)fprintf(stderr, "%s: %s\n", spec.program, s.error.text);

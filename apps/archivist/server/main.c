@@ -102,7 +102,9 @@ static enum status start(void *context, struct worker_process *process, const vo
     (void)pthread_cond_init(&worker->has_work, NULL);
     (void)pthread_cond_init(&worker->has_reads, NULL);
     worker->cache = cache_new(config->memory / 2);
-    if (worker->cache == NULL || curl_global_init(CURL_GLOBAL_DEFAULT) != 0) {
+    worker->keys = cipher_keys_new();
+    if (worker->cache == NULL || worker->keys == NULL ||
+        curl_global_init(CURL_GLOBAL_DEFAULT) != 0) {
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
     proxy_configure(config->proxy, config->proxy_hosts);
@@ -145,6 +147,7 @@ static void stop(void *context)
     spool_free(worker->spool);
     buf_release(&worker->written_packs);
     cache_free(worker->cache);
+    cipher_keys_free(&worker->keys);
 }
 
 static const struct worker_type type = {

@@ -60,10 +60,11 @@ uint64_t rounds_oldest_needed(const struct worker *worker)
 static bool write_pack(struct round *round)
 {
     struct worker *worker = round->lane->worker;
-    const struct written_pack receipt = {.line = round->job.view.line,
-                                         .attempt = ++round->attempt,
-                                         .time_ms = round->job.view.now_ms,
-                                         .bytes = archive_pack_bytes(&round->pack)};
+    const struct written_pack receipt = {
+        .line = round->job.view.line,
+        .attempt = archive_view_attempt(&round->job.view, ++round->attempt),
+        .time_ms = round->job.view.now_ms,
+        .bytes = archive_pack_bytes(&round->pack)};
     enum status status =
         archive_pack_write(&round->job, &round->pack, worker->process->nonce, receipt.attempt);
     if (status != STATUS_OK) {

@@ -280,8 +280,11 @@ static enum status standby_claim(struct standby *s, struct error *error)
     if (s->claimed_line != claim->line) {
         char name[CLAIM_NAME_BYTES];
         claim_name((struct claim){claim->number, claim->line, true}, name);
-        enum status status =
-            standby_put(s->lane, name, bytes_of(claim->body.data, claim->body.len), error);
+        /* The primary's newest state tells whether it can read an encrypted claim. */
+        enum status status = standby_look_at_line(s, error);
+        if (status == STATUS_OK) {
+            status = standby_put(s->lane, name, bytes_of(claim->body.data, claim->body.len), error);
+        }
         if (status != STATUS_OK) {
             return status;
         }
@@ -365,7 +368,8 @@ static void standby_report(struct standby *s)
 {
     const Weir__SiteReport *own = s->reply->own;
     if (own == NULL || clock_steady_ms() < s->report_ms ||
-        (s->reply->site->fence == SITE_FENCE(STANDBY) && s->lines.primary == NULL)) {
+        (s->reply->site->fence == SITE_FENCE(STANDBY) && s->lines.primary == NULL &&
+         !s->lines.is_locked)) {
         return;
     }
     Weir__SiteReport report = *own;

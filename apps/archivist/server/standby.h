@@ -24,9 +24,10 @@ struct standby_lines {
     struct standby_line *all;
     size_t count, capacity;
     struct standby_line *primary; /* one of them, or NULL */
+    bool is_locked; /* there is none because the cluster key does not open its states */
 };
 
-/* Lists all lines, and chooses the primary's. NOT_FOUND: there is none. */
+/* Lists all lines, and chooses the primary's. NOT_FOUND: there is none. KEY_DENIED: `is_locked`. */
 NODISCARD enum status standby_find_primary(struct lane *lane, struct standby_lines *lines,
                                            struct error *error);
 /* Lists the line's new states and cuts. */

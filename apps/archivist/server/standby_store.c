@@ -7,17 +7,18 @@
 #include <sqlite3.h>
 
 #include "apps/archivist/server/standby.h"
-#include "apps/archivist/server/state_file.h"
 #include "base/array.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/minmax.h"
+#include "client/admin/admin.h"
 #include "lib/archive/site_name.h"
 #include "lib/archive/wire.h"
+#include "lib/archive_file/state_file.h"
 #include "proto/schema/in_arena.h"
 #include "proto/schema/site_rules.h"
 
-enum { STANDBY_REPORT_BYTES_MAX = 4096, STANDBY_DELETE_MS = 5000 };
+enum { STANDBY_REPORT_BYTES_MAX = 4096, STANDBY_DELETE_MS = 5000, STANDBY_UNREAD_MS = 60000 };
 
 /* ---- requests: names are below the cluster's directory ---- */
 
@@ -55,16 +56,25 @@ static enum status standby_list(struct lane *lane, struct standby_listing in, st
     return status == STATUS_NO_MEMORY ? error_set(error, status, "out of memory") : status;
 }
 
-/* An object that is gone is empty. */
+enum standby_body { BODY_CLEAR, BODY_DECRYPTED, BODY_LOCKED /* under keys that we lack */ };
+
+/* Into an empty buffer. An object that is gone or locked is empty. */
 static enum status standby_get(struct lane *lane, const char *name, uint64_t max_bytes,
-                               struct buf *out, struct error *error)
+                               struct buf *out, enum standby_body *out_kind, struct error *error)
 {
     char key[STORE_KEY_BYTES];
     const struct object object = store_object(lane, name, key);
+    const struct objects_range plain = {0, max_bytes};
     atomic_fetch_add(&lane->worker->requests[STORE_GET], 1);
     enum status status = objects_get_range(lane->objects, &lane->location.target, &object,
-                                           (struct objects_range){0, max_bytes}, out, error);
-    return status == STATUS_NOT_FOUND ? STATUS_OK : status;
+                                           encryption_range(name, plain), out, error);
+    *out_kind = cipher_is_shared(buf_bytes(out)) ? BODY_DECRYPTED : BODY_CLEAR;
+    if (status != STATUS_OK) {
+        return status == STATUS_NOT_FOUND ? STATUS_OK : status;
+    }
+    status = encryption_open(lane, name, plain, out, 0, error);
+    *out_kind = status == STATUS_DENIED ? BODY_LOCKED : *out_kind;
+    return status == STATUS_DENIED ? STATUS_OK : status;
 }
 
 enum status standby_put(struct lane *lane, const char *name, struct bytes body, struct error *error)
@@ -73,7 +83,7 @@ enum status standby_put(struct lane *lane, const char *name, struct bytes body, 
     struct object object = store_object(lane, name, key);
     object.body = body;
     atomic_fetch_add(&lane->worker->requests[STORE_PUT], 1);
-    return objects_put(lane->objects, &lane->location.target, &object, error);
+    return encryption_put(lane, name, &object, error);
 }
 
 enum status standby_delete(struct lane *lane, const char *name, struct error *error)
@@ -157,6 +167,7 @@ enum status standby_follow_line(struct lane *lane, struct standby_line *line, st
 {
     char time[24];
     enum status status = standby_list_states(lane, line, error);
+    lane->follows_encrypted = archive_state_is_encrypted(line->state.text);
     (void)snprintf(time, sizeof(time), "%013" PRIu64,
                    max_u64(archive_name_time(line->cut.text), archive_name_time(line->state.text)));
     return status != STATUS_OK
@@ -268,6 +279,33 @@ static bool standby_line_is_later(const struct standby_line *line, const struct 
             archive_name_time(line->state.text) > archive_name_time(other->state.text));
 }
 
+/* A94. A line that cannot be followed is passed over only if it has ended before the primary's newest
+ * state, like one from before a rotation of the cluster key. */
+static bool standby_line_is_past(const struct standby_line *line, const struct standby_line *best)
+{
+    return best != NULL &&
+           archive_name_time(line->state.text) < archive_name_time(best->state.text);
+}
+
+static enum status standby_check_choice(const struct standby_lines *lines,
+                                        const struct standby_line *best,
+                                        const struct standby_line *locked, struct error *error)
+{
+    if (locked != NULL && !standby_line_is_past(locked, best)) {
+        return error_set(error, STATUS_KEY_DENIED, STANDBY_LOCKED_TEXT);
+    }
+    for (size_t i = 0; best != NULL && i < lines->count; i++) {
+        if (lines->all[i].is_primary && archive_state_is_encrypted(lines->all[i].state.text) &&
+            !archive_state_is_encrypted(best->state.text)) {
+            return error_set(error, STATUS_INVALID,
+                             "the archive is encrypted, but its newest line %016" PRIx64
+                             " is not: finish the primary's upgrade, or find out who wrote it",
+                             best->line);
+        }
+    }
+    return STATUS_OK;
+}
+
 enum status standby_find_primary(struct lane *lane, struct standby_lines *lines,
                                  struct error *error)
 {
@@ -277,12 +315,21 @@ enum status standby_find_primary(struct lane *lane, struct standby_lines *lines,
         (struct standby_listing){
             .prefix = "", .only_folders = true, .visit = standby_note_line, .context = lines},
         error);
-    struct standby_line *best = NULL;
+    struct standby_line *best = NULL, *locked = NULL;
     for (size_t i = 0; i < lines->count && status == STATUS_OK; i++) {
         struct standby_line *line = &lines->all[i];
         status = standby_judge_line(lane, line, error);
+        if (status == STATUS_KEY_DENIED) {
+            locked = standby_line_is_past(line, locked) ? locked : line;
+            status = STATUS_OK;
+        }
         best =
             line->is_primary && (best == NULL || standby_line_is_later(line, best)) ? line : best;
+    }
+    status = status == STATUS_OK ? standby_check_choice(lines, best, locked, error) : status;
+    lines->is_locked = status == STATUS_KEY_DENIED;
+    if (lines->is_locked || (status == STATUS_OK && best != NULL)) {
+        lane->follows_encrypted = lines->is_locked || archive_state_is_encrypted(best->state.text);
     }
     if (status == STATUS_OK && best == NULL) {
         return error_set(error, STATUS_NOT_FOUND,
@@ -343,7 +390,8 @@ enum status standby_read_claims(struct lane *lane, uint64_t only_line, struct ar
     char name[CLAIM_NAME_BYTES];
     AUTO(buf_release) struct buf body = {0};
     claim_name(claims.best, name);
-    status = standby_get(lane, name, ARCHIVE_CLAIM_BYTES_MAX, &body, error);
+    enum standby_body kind;
+    status = standby_get(lane, name, ARCHIVE_CLAIM_BYTES_MAX, &body, &kind, error);
     const struct bytes copy = arena_copy(arena, buf_bytes(&body));
     out->claim->body = (ProtobufCBinaryData){copy.size, (uint8_t *)(uintptr_t)copy.data};
     return status;
@@ -371,15 +419,46 @@ static int standby_compare_names(const void *left, const void *right)
     return strcmp(left, right);
 }
 
+/* In place of a report under keys that we lack. NULL: out of memory. */
+static Weir__SiteReport *standby_locked_report(const char *site, uint64_t now_ms,
+                                               struct arena *arena)
+{
+    Weir__SiteReport *report = arena_take(arena, sizeof(*report));
+    char *name = arena_take(arena, SITE_NAME_BYTES);
+    if (arena->failed) {
+        return NULL;
+    }
+    (void)snprintf(name, SITE_NAME_BYTES, "%s", site);
+    weir__site_report__init(report);
+    report->name = name;
+    report->time_ms = now_ms;
+    report->silent_ms = now_ms + STANDBY_UNREAD_MS;
+    report->obstacle = admin_text(STANDBY_LOCKED_TEXT);
+    return report;
+}
+
 enum status standby_read_report(struct lane *lane, const char *site, struct arena *arena,
                                 Weir__SiteReport **out, struct error *error)
 {
     char name[ARCHIVE_NAME_BYTES];
     AUTO(buf_release) struct buf body = {0};
     (void)snprintf(name, sizeof(name), SITE_REPORT_PREFIX "%s", site);
-    enum status status = standby_get(lane, name, STANDBY_REPORT_BYTES_MAX, &body, error);
+    enum standby_body kind;
+    enum status status = standby_get(lane, name, STANDBY_REPORT_BYTES_MAX, &body, &kind, error);
     Weir__SiteReport *report = weir__site_report__unpack(IN_ARENA(arena), body.size, body.data);
     *out = report != NULL && strcmp(report->name, site) == 0 ? report : NULL;
+    worker_lock(lane->worker);
+    const struct worker *worker = lane->worker;
+    if (kind == BODY_LOCKED && worker->view.is_encrypted) {
+        *out = standby_locked_report(site, worker->view.now_ms, arena);
+    } else if (kind == BODY_CLEAR && worker->encryption.refuses_clear) {
+        *out = NULL;
+    } else if (kind == BODY_CLEAR && worker->view.is_encrypted && *out != NULL &&
+               report->role == SITE_ROLE(STANDBY)) {
+        report->obstacle = admin_text("it has not read the encrypted archive yet: upgrade it, if "
+                                      "it runs an earlier release");
+    }
+    worker_unlock(lane->worker);
     return status;
 }
 

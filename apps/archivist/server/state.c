@@ -164,9 +164,10 @@ static enum status upload(struct saver *s, const struct copy *copy, bool is_ahea
 {
     struct worker *worker = s->worker;
     uint64_t line = s->job.view.line;
-    char name[ARCHIVE_NAME_BYTES + sizeof(ARCHIVE_STATE_AHEAD)];
-    (void)snprintf(name, sizeof(name), "%s%s",
+    char name[ARCHIVE_NAME_BYTES + sizeof(ARCHIVE_STATE_ENCRYPTED ARCHIVE_STATE_AHEAD)];
+    (void)snprintf(name, sizeof(name), "%s%s%s",
                    archive_state_name(line, copy->before_ms, copy->index).text,
+                   worker->view.is_encrypted ? ARCHIVE_STATE_ENCRYPTED : "",
                    is_ahead ? ARCHIVE_STATE_AHEAD : "");
     /* The store may have moved while the copy was held back. */
     if (!is_in_charge(s) || !lane_begin(s->job.io->context, NULL, &s->job)) {

@@ -119,9 +119,7 @@ static enum status put(void *context, const char *name, struct bytes body, struc
     object.context = lane;
     enum status status = site_permit(lane, STORE_PUT, error);
     status = status == STATUS_OK ? presence_confirm(lane, false, error) : status;
-    status = status == STATUS_OK
-                 ? objects_put(lane->objects, &lane->location.target, &object, error)
-                 : status;
+    status = status == STATUS_OK ? encryption_put(lane, name, &object, error) : status;
     atomic_fetch_add(&lane->worker->uploaded_bytes, status == STATUS_OK ? body.size : 0);
     return count(lane, STORE_PUT, body.size, status, error);
 }
@@ -167,7 +165,8 @@ static enum status get(void *context, const char *name, uint64_t from, uint64_t 
                        struct buf *out, struct error *error)
 {
     struct lane *lane = context;
-    const struct objects_range range = {from, size};
+    const struct objects_range plain = {from, size}, range = encryption_range(name, plain);
+    size_t before = out->size;
     struct error why;
     if (size == 0 || (lane->spool != NULL && spool_get(lane->spool, name, from, size, out))) {
         return STATUS_OK;
@@ -190,7 +189,8 @@ static enum status get(void *context, const char *name, uint64_t from, uint64_t 
         *error = why;
         status = why.status;
     }
-    return count(lane, STORE_GET, 0, status, error);
+    status = count(lane, STORE_GET, 0, status, error);
+    return status == STATUS_OK ? encryption_open(lane, name, plain, out, before, error) : status;
 }
 
 /* No repair makes use of these again, so their deletion may be repeated at any time. */
@@ -275,6 +275,7 @@ struct visitor {
     void *context;
     const char *after; /* as in objects_listing */
     size_t root_bytes;
+    bool hides_clear;   /* A93 */
     enum status status; /* its own failure is not the store's */
 };
 
@@ -283,7 +284,12 @@ static enum status visit_key(void *context, const char *key, uint64_t bytes)
     struct visitor *visitor = context;
     size_t length = strlen(key);
     if (length > visitor->root_bytes && length - visitor->root_bytes < ARCHIVE_NAME_BYTES) {
-        visitor->status = visitor->visit(visitor->context, key + visitor->root_bytes, bytes);
+        const char *name = key + visitor->root_bytes;
+        enum archive_cipher cipher = archive_name_cipher(name);
+        if (cipher != ARCHIVE_CLEAR || !visitor->hides_clear) {
+            bytes = cipher == ARCHIVE_ENCRYPTED ? cipher_plain_bytes(bytes) : bytes;
+            visitor->status = visitor->visit(visitor->context, name, bytes);
+        }
     }
     return visitor->status;
 }
@@ -310,6 +316,9 @@ static enum status walk(struct lane *lane, const char *prefix, bool only_folders
                                             .visit = visit_key,
                                             .context = visitor};
     visitor->root_bytes = strlen(lane->location.root);
+    worker_lock(lane->worker);
+    visitor->hides_clear = lane->worker->encryption.refuses_clear;
+    worker_unlock(lane->worker);
     enum status status = presence_confirm(lane, false, error);
     if (status == STATUS_OK) {
         status = objects_each(lane->objects, &lane->location.target, &listing, error);

@@ -392,6 +392,7 @@ static void take_news(struct syncing *s, const Weir__ArchiveSync *next, struct n
     struct worker *worker = s->worker;
     uint64_t line = worker->view.line;
     take_settings(worker, news->reply, s->is_suspect);
+    encryption_take_keys(worker, news->reply);
     site_take_reply(worker, news->claims);
     s->is_suspect = false;
     if (news->streams != NULL) {

@@ -29,6 +29,7 @@
 #include "base/idmap.h"
 #include "client/handle/handle.h"
 #include "lib/archive/location.h"
+#include "lib/archive_file/cipher.h"
 #include "lib/objects/objects.h"
 #include "proto/schema/archive.pb-c.h"
 
@@ -120,6 +121,14 @@ struct site_view {
     struct archive_claim own;                         /* to be uploaded, if it has a body */
 };
 
+/* Which keys encrypt new objects. Whether they are encrypted is in the view. */
+struct encryption {
+    uint32_t current;                   /* 0: there is none */
+    uint32_t shared[CIPHER_SHARED_MAX]; /* for claims and reports */
+    size_t shared_count;
+    bool refuses_clear; /* the archive has never had an object in plaintext */
+};
+
 struct lane;
 struct spool;
 
@@ -131,6 +140,7 @@ struct worker {
     uint64_t memory;
     struct guard guard;
     struct cache *cache;
+    struct cipher_keys *keys;
 
     atomic_bool is_yielding; /* it alone cannot use the store, so it has no shards or readers */
     _Atomic uint64_t requests[STORE_METHODS], failures, uploaded_bytes, fetched_bytes, served_bytes;
@@ -146,6 +156,7 @@ struct worker {
     struct location location;
     uint64_t location_version; /* 0: it is not known */
     bool has_objects;          /* the store must have some */
+    struct encryption encryption;
     struct presence presence;
     uint64_t loss_ms;                /* view.now_ms at the last rounds_forget_packs() */
     uint64_t packs_forgotten;        /* counts rounds_forget_packs(), and the next */
@@ -210,9 +221,10 @@ struct lane {
     struct objects *objects;
     struct location location;
     uint64_t location_version, line;
-    struct spool *spool;  /* the worker's, while it restores a shard */
-    bool was_denied;      /* by a broker, during the current upload */
-    uint64_t look_due_ms; /* steady: when its repair next lets the shard upload; 0: not set yet */
+    struct spool *spool;    /* the worker's, while it restores a shard */
+    bool follows_encrypted; /* of a standby: the primary encrypts its objects */
+    bool was_denied;        /* by a broker, during the current upload */
+    uint64_t look_due_ms;   /* steady: when its repair next lets the shard upload; 0: not set yet */
     uint64_t old_lines[OLD_LINES_MAX];
     struct archive_cut restored_cuts[ARCHIVE_CUTS_MAX];
 };
@@ -275,6 +287,21 @@ void store_report(const struct worker *worker, Weir__ArchiveSync *out);
 void store_retry_deletion(struct lane *lane);
 /* The result points to `key`. */
 struct object store_object(const struct lane *lane, const char *name, char key[STORE_KEY_BYTES]);
+
+/* ---- encryption.c: without the lock, but for the first ---- */
+
+/* Wipes the keys in the reply. */
+void encryption_take_keys(struct worker *worker, const Weir__ArchiveSyncReply *reply);
+/* As objects_put(), and encrypts the body if the name asks for it. The body is void afterwards. */
+NODISCARD enum status encryption_put(struct lane *lane, const char *name, struct object *object,
+                                     struct error *error);
+/* What to get from the store for this range of an object's plaintext. */
+struct objects_range encryption_range(const char *name, struct objects_range plain);
+/* Replaces that, from `at` on in `data`, by the range of the plaintext. What is not authentic becomes
+ * zeros, which no checksum of an object accepts. DENIED: the worker lacks the key. NO_MEMORY. */
+NODISCARD enum status encryption_open(struct lane *lane, const char *name,
+                                      struct objects_range plain, struct buf *data, size_t at,
+                                      struct error *error);
 
 /* ---- presence.c ---- */
 
@@ -397,25 +424,22 @@ void serve_prefetch(struct lane *lane);
 /* weir-archivist fetch-state. Returns the exit code. */
 int fetch_state_main(int argc, char **argv);
 
+#define STANDBY_LOCKED_TEXT \
+    "its cluster-key-file does not open the primary's state: give it the primary's file, and restart it"
+
 struct fetched_state {
     struct buf file; /* as that command would write it; the caller's to release */
     char name[ARCHIVE_NAME_BYTES];
     uint64_t safe_ms; /* of its cut, or else its own time */
 };
 /* The state of that name in the lane's location, or with "" the line's newest whole one. NOT_FOUND,
- * CORRUPT: there is none. */
+ * CORRUPT: there is none. KEY_DENIED: the worker lacks its key. */
 NODISCARD enum status fetch_state_of_line(struct lane *lane, uint64_t line, const char *name,
                                           struct fetched_state *out, struct error *error);
 
 /* ---- standby.c ---- */
 
 void standby_run(struct lane *lane);
-
-/* ---- rewind_state.c ---- */
-
-/* Appends the database `ahead` with the consumers' positions of the other. CORRUPT. */
-NODISCARD enum status rewind_state(struct bytes ahead, struct bytes consistent, struct buf *out,
-                                   struct error *error);
 
 /* ---- compare_states.c ---- */
 

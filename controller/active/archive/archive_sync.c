@@ -137,6 +137,7 @@ void archive_sync_reply(struct controller *c, struct session_call *call,
     reply.command_version = watch_settings(c->watch)->command_version;
     add_generation(c, &reply);
     reply.claims = claims;
+    reply.keys = archive_keys_tell(c, arena);
     reply.state = a->state.line != 0 ? &a->state : NULL;
     reply.stored_index = stamps_of_archive(c, a->line);
     reply.applied_index = a->applied_index;

@@ -60,3 +60,8 @@ void archive_confirm(const struct controller *c, const Weir__ArchiveSync *in);
 
 /* Until the first broker is full, without uploads; UINT64_MAX: not known. */
 uint64_t archive_disks_last_s(const struct controller *c, uint32_t *out_broker);
+
+/* ---- archive_keys.c ---- */
+
+/* For a reply to ARCHIVE_SYNC. NULL: the arena has failed. */
+Weir__ArchiveKeys *archive_keys_tell(const struct controller *c, struct arena *arena);

@@ -17,6 +17,8 @@ void reseal_heard(struct controller *c, uint32_t controller, uint64_t first_key)
 /* Compares its first key with ours. Controllers before release 1.0 report none. */
 enum reseal_match { RESEAL_UNKNOWN_KEY, RESEAL_SAME_KEY, RESEAL_OTHER_KEY };
 enum reseal_match reseal_match_of(const struct controller *c, uint32_t controller);
+/* Whether all controllers are known to run with our first key. */
+bool reseal_is_agreed(const struct controller *c);
 
 /* In a round of health: secrets that need a former cluster key, and controllers with another key. */
 void flows_sample_reseal(struct controller *c);

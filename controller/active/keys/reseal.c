@@ -96,6 +96,11 @@ static uint32_t awaited_controller(const struct controller *c)
     return 0;
 }
 
+bool reseal_is_agreed(const struct controller *c)
+{
+    return awaited_controller(c) == 0;
+}
+
 /* A follower uses its key only after a failover, which is too late to learn that it is wrong. */
 static void sample_other_keys(struct controller *c)
 {
@@ -210,7 +215,7 @@ void flows_sample_reseal(struct controller *c)
 
 static uint64_t tick(struct controller *c)
 {
-    bool is_ready = !controller_awaits_escrow(c) && awaited_controller(c) == 0;
+    bool is_ready = !controller_awaits_escrow(c) && reseal_is_agreed(c);
     if (is_ready || !own(c)->is_counted) {
         search(c, is_ready);
     }

@@ -159,6 +159,8 @@ void command_archive(struct db *db, const Weir__Command *command, struct db_resu
         change_row(db, settings, in->change, result);
     } else if (in->n_covered > 0) {
         archive_cover_checked(db, settings->archive, in);
+    } else if (in->key != NULL) {
+        archive_add_key(db, settings, in, result);
     } else if (in->n_resumed > 0) {
         archive_resumed(db, in, result);
     } else if (in->line != 0 && settings->archive != NULL && settings->archive->line == 0) {

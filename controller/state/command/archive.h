@@ -69,6 +69,12 @@ bool archive_resume(struct db *db, struct archive_row *row, const Weir__ClusterS
 void archive_check_seal(struct db *db, struct archive_row *row);
 void archive_resumed(struct db *db, const Weir__CmdArchive *in, struct db_result *result);
 
+/* ---- archive_key.c ---- */
+
+/* CmdArchive.key. A repeated command changes nothing. */
+void archive_add_key(struct db *db, const Weir__ClusterSettings *settings,
+                     const Weir__CmdArchive *in, struct db_result *result);
+
 /* ---- archive_renew.c ---- */
 
 /* A22, A24, A26: the archive's part of command_renew(). */

@@ -20,6 +20,11 @@ void db_secret_name(const Weir__Definition *row, const char *secret, char out[DB
     (void)snprintf(out, DB_SECRET_NAME_BYTES, "%s/%s/%s", row->kind, row->name, secret);
 }
 
+void db_archive_key_name(uint32_t id, char out[DB_SECRET_NAME_BYTES])
+{
+    (void)snprintf(out, DB_SECRET_NAME_BYTES, "%08x", id);
+}
+
 /* Returns whether it was overwritten. */
 static bool offer(struct walk *w, const char *purpose, const char *name, ProtobufCBinaryData sealed)
 {
@@ -140,6 +145,22 @@ static void walk_passwords(struct walk *w)
     }
 }
 
+static void walk_archive_keys(struct walk *w)
+{
+    Weir__ClusterSettings *settings = db_settings_get(w->db);
+    const Weir__ArchiveSettings *archive = settings != NULL ? settings->archive : NULL;
+    bool has_changed = false;
+    for (size_t i = 0; archive != NULL && i < archive->n_keys; i++) {
+        char name[DB_SECRET_NAME_BYTES];
+        db_archive_key_name(archive->keys[i]->id, name);
+        has_changed |= offer(w, PURPOSE_ARCHIVE_KEY, name, archive->keys[i]->value);
+    }
+    if (has_changed) {
+        db_settings_put(w->db, settings);
+    }
+    weir__cluster_settings__free_unpacked(settings, NULL);
+}
+
 void db_secrets_each(struct db *db, db_secret_visitor *visit, void *context)
 {
     struct walk w = {.db = db, .visit = visit, .context = context};
@@ -149,5 +170,6 @@ void db_secrets_each(struct db *db, db_secret_visitor *visit, void *context)
     walk_definitions(&w);
     walk_signing_keys(&w);
     walk_passwords(&w);
+    walk_archive_keys(&w);
     arena_release(&w.arena);
 }

@@ -58,12 +58,16 @@ void db_token_key_each(struct db *db,
 #define PURPOSE_DEFINITION  "definition"
 #define PURPOSE_SIGNING_KEY "topic signing key"
 #define PURPOSE_PASSWORD    "subscriber password"
+#define PURPOSE_ARCHIVE_KEY "archive key"
 
 enum { DB_SECRET_NAME_BYTES = 200, DB_SECRET_TAG_BYTES = 16 };
 
 /* The name under which a secret of a definition is sealed. */
 void db_secret_name(const Weir__Definition *row, const char *secret,
                     char out[DB_SECRET_NAME_BYTES]);
+
+/* The same for a key of the archive. */
+void db_archive_key_name(uint32_t id, char out[DB_SECRET_NAME_BYTES]);
 
 /* Borrowed for the visit. */
 struct db_secret {

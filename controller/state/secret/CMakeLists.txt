@@ -1,1 +1,1 @@
-weir_library(controller_state_secret SOURCES secret.c signing_key.c LINK base PkgConfig::OPENSSL)
+weir_library(controller_state_secret SOURCES archive_key.c secret.c signing_key.c LINK archive_file base PkgConfig::OPENSSL)

@@ -129,7 +129,8 @@ static void assert_refused(const struct place *place, const uint8_t *cluster, en
 {
     struct raft_node_restored out = {.index = 4321};
     struct error error = {0};
-    assert_int_equal(server_restore(place->file, false, place->dir, cluster, &out, &error), status);
+    assert_int_equal(server_restore(place->file, NULL, false, place->dir, cluster, &out, &error),
+                     status);
     if (strstr(error.text, says) == NULL) {
         fail_msg("'%s' does not say '%s'", error.text, says);
     }
@@ -153,7 +154,7 @@ TEST_IN(set_up, tear_down, a_damaged_backup_is_refused)
     /* its sum is right: it is the database that is refused */
     struct raft_node_restored out;
     struct error error = {0};
-    assert_int_not_equal(server_restore(place->file, false, place->dir, ours, &out, &error),
+    assert_int_not_equal(server_restore(place->file, NULL, false, place->dir, ours, &out, &error),
                          STATUS_OK);
     assert_null(strstr(error.text, "its content does not match its header"));
     /* longer and shorter */
@@ -210,12 +211,12 @@ TEST_IN(set_up, tear_down, a_start_that_was_cut_off_still_begins_with_the_backup
     struct error error = {0};
     char path[96];
     back_up_a_state(place);
-    assert_int_equal(server_restore(place->file, false, place->dir, ours, &first, &error),
+    assert_int_equal(server_restore(place->file, NULL, false, place->dir, ours, &first, &error),
                      STATUS_OK);
     assert_true(first.index > 77 && first.term > 5);
     (void)snprintf(path, sizeof(path), "%s/raft.db", place->dir);
     close(open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
-    assert_int_equal(server_restore(place->file, false, place->dir, ours, &again, &error),
+    assert_int_equal(server_restore(place->file, NULL, false, place->dir, ours, &again, &error),
                      STATUS_OK);
     const struct raft_store_options options = {
         .dir = place->dir, .id = 1, .ids = ids, .id_count = 1, .restored = again, .written = wrote};
@@ -233,13 +234,14 @@ TEST_IN(set_up, tear_down, a_restore_from_the_archive_needs_a_backup_that_has_on
     struct error error = {0};
     char path[96];
     back_up_a_state(place);
-    assert_int_equal(server_restore(place->file, true, place->dir, ours, &out, &error),
+    assert_int_equal(server_restore(place->file, NULL, true, place->dir, ours, &out, &error),
                      STATUS_INVALID);
     assert_non_null(strstr(error.text, "had no archive"));
-    assert_int_equal(server_restore(place->file, false, place->dir, ours, &out, &error), STATUS_OK);
+    assert_int_equal(server_restore(place->file, NULL, false, place->dir, ours, &out, &error),
+                     STATUS_OK);
     (void)snprintf(path, sizeof(path), "%s/raft.db", place->dir);
     close(open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
-    assert_int_equal(server_restore(place->file, true, place->dir, ours, &out, &error),
+    assert_int_equal(server_restore(place->file, NULL, true, place->dir, ours, &out, &error),
                      STATUS_INVALID);
     assert_non_null(strstr(error.text, "without restore-from-archive"));
 }

@@ -1,9 +1,12 @@
 /* A state that is ahead of its records (A23) has the newest streams, keys and permissions. But its
  * consumers would skip input whose output is lost, so fetch-state gives it the positions of the last
  * state that was not ahead. Deliveries keep theirs: their output is outside the cluster. */
+#include <string.h>
+
 #include <sqlite3.h>
 
-#include "apps/archivist/server/worker.h"
+#include "base/cleanup.h"
+#include "lib/archive_file/state_file.h"
 #include "lib/delivery/spec/spec.h"
 #include "proto/schema/lease.pb-c.h"
 #include "proto/schema/table.pb-c.h"
@@ -78,8 +81,8 @@ static bool run(sqlite3 *sql, const char *statements)
     return sqlite3_exec(sql, statements, NULL, NULL, NULL) == SQLITE_OK;
 }
 
-enum status rewind_state(struct bytes ahead, struct bytes consistent, struct buf *out,
-                         struct error *error)
+static enum status rewind_state(struct bytes ahead, struct bytes consistent, struct buf *out,
+                                struct error *error)
 {
     sqlite3 *sql = NULL;
     sqlite3_int64 size = 0;
@@ -99,5 +102,21 @@ enum status rewind_state(struct bytes ahead, struct bytes consistent, struct buf
         status = error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
     (void)sqlite3_close(sql);
+    return status;
+}
+
+enum status state_file_rewind(struct buf *ahead, const struct buf *consistent, struct error *error)
+{
+    AUTO(buf_release) struct buf joined = {0};
+    enum status status = buf_append(&joined, ahead->data, STATE_HEAD_BYTES) != STATUS_OK
+                             ? error_set(error, STATUS_NO_MEMORY, "out of memory")
+                             : rewind_state(state_file_database(ahead),
+                                            state_file_database(consistent), &joined, error);
+    status = status == STATUS_OK ? state_file_rehash(&joined, error) : status;
+    if (status == STATUS_OK) {
+        buf_release(ahead);
+        *ahead = joined;
+        joined = (struct buf){0};
+    }
     return status;
 }

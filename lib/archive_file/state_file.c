@@ -1,4 +1,4 @@
-#include "apps/archivist/server/state_file.h"
+#include "lib/archive_file/state_file.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -55,6 +55,14 @@ enum status state_file_open(struct buf *state, struct error *error)
     sha256_of(state_file_database(state), hash);
     hex_write(hash, sizeof(hash), line + strlen(line));
     return strstr(head, line) != NULL ? STATUS_OK : STATUS_CORRUPT;
+}
+
+enum status state_file_decrypt(struct cipher_keys *keys, const char *name, struct buf *state,
+                               struct error *error)
+{
+    enum status status =
+        cipher_decrypt(keys, name, (struct cipher_range){0, state->size}, state, 0, error);
+    return status == STATUS_OK ? state_file_open(state, error) : status;
 }
 
 enum status state_file_rehash(struct buf *state, struct error *error)
