@@ -66,10 +66,10 @@ def test_an_update_knows_a_name_whose_records_are_gone(sql, registry):
     sql.produce(topic, ("k", first + b"\x08\1\x10\x70"))
     sql.written(name, 1)
     sql.cluster.run("weirctl", "sql", "stop", name)
-    sql.cluster.run("weirctl", "stream", "delete", topic, "--yes", "--force")
+    sql.cluster.run("weirctl", "stream", "delete", topic, "--yes")
     wait_for("the topic is made again", 60, lambda: sql.run("weirctl", "stream", "create", topic, "--shards", "1").returncode == 0)
     sql.produce(topic, ("k", second + b"\x08\2\x10\x70", {"partition": 0}))
-    assert 'has the column "AMOUNT"' in sql.refusal(table + "SELECT * FROM t")
+    assert 'has the column "amount"' in sql.refusal(table + "SELECT * FROM t")
     sql.cluster.run("weirctl", "sql", "update", name, "-", "--from", "trim-horizon",
                     stdin=table + ALERTS.replace("'OUT'", f"'{name}'").replace("100", "101"))
     sql.cluster.run("weirctl", "sql", "start", name)
@@ -82,10 +82,10 @@ def test_a_column_that_no_version_has_is_refused(sql, registry):
     new = registry.add(order_of(field("id", "long"), field("ship", avro_record("Address", zip="string")), field("amount", "int", default=7)))
     topic = sql.topic(*[("k", old + avro(1, "z" * 10_000))] * 100, ("k", new + avro(2, "z", 5)))
     assert sql.rows(flink(topic, "id BIGINT, amount INT", AVRO) + "SELECT SUM(amount) FROM t")[-1] == (705,)
-    assert 'has the column "AMUONT"; no column takes ship, amount' in sql.refusal(flink(topic, "id BIGINT, amuont INT", AVRO) + "SELECT id FROM t")
+    assert 'has the column "amuont"; no column takes ship, amount' in sql.refusal(flink(topic, "id BIGINT, amuont INT", AVRO) + "SELECT id FROM t")
     done = sql.run("weirctl", "sql", "create", "misspelt", "-", stdin=flink(topic, "id BIGINT, amount INT, ship ROW<zpi STRING>", AVRO)
                    + ALERTS.replace("'OUT'", f"'{sql.topic()}'"))
-    assert done.returncode != 0 and 'has the column "SHIP.zpi"' in done.stderr, done.stderr
+    assert done.returncode != 0 and 'has the column "ship.zpi"' in done.stderr, done.stderr
 
 
 def test_health_reports_a_dropped_field_and_no_new_one(sql, registry):
@@ -98,9 +98,9 @@ def test_health_reports_a_dropped_field_and_no_new_one(sql, registry):
     sql.produce(other, ("k", old + avro(1, 0)), ("k", new + avro(2, 0, 1, "n")), ("k", old + avro(3, 0)))
     assert [row["note"] for row in sql.written(early, 3)] == [None, "n", None]
     sql.produce(topic, ("k", renamed + avro(2, 500)))
-    wait_for("health names the column", 90, lambda: 'column "AMOUNT" of "T" has no field in schema' in finding(sql, name))
+    wait_for("health names the column", 20, lambda: 'column "amount" of "t" has no field in schema' in finding(sql, name))
     assert "was removed" in finding(sql, name) and finding(sql, early) == ""
-    assert '"AMOUNT" of "T" has no field' in sql.query(flink(topic, "amount BIGINT", AVRO) + "SELECT * FROM t")[1]
+    assert '"amount" of "t" has no field' in sql.query(flink(topic, "amount BIGINT", AVRO) + "SELECT * FROM t")[1]
     assert "no field" not in sql.query(flink(topic, "id BIGINT, amount BIGINT", AVRO) + "SELECT id FROM t")[1]
     sql.cluster.run("weirctl", "sql", "stop", name)
 

@@ -104,6 +104,11 @@ static struct serde_column column_within(struct record_resolver *r, const struct
         return (struct serde_column){.kind = SERDE_COLUMN_ANY};
     }
     struct serde_column row = row_of_members(r, member->members, out_targets);
+    bool is_used = member->is_list || member->is_row; /* it makes rows */
+    for (size_t i = 0; i < row.count; i++) {
+        is_used |= row.children[i].kind != SERDE_COLUMN_UNUSED;
+    }
+    row.kind = is_used ? row.kind : SERDE_COLUMN_UNUSED;
     struct serde_column *item = member->is_list ? arena_take(&r->arena, sizeof(*item)) : NULL;
     if (!item) {
         return row;
