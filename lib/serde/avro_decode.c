@@ -23,7 +23,8 @@ static bool avro_is_cut_off(struct avro_decoder *d)
     return output_fail(d->out, STATUS_INVALID, "is cut off, or was written with another schema");
 }
 
-static inline bool avro_take_long(struct avro_decoder *d, int64_t *out)
+__attribute__((always_inline)) static inline bool avro_take_long(struct avro_decoder *d,
+                                                                 int64_t *out)
 {
     *out = unzigzag(reader_varint(&d->in));
     return !d->in.failed || avro_is_cut_off(d);
@@ -36,7 +37,8 @@ static inline bool avro_take_fixed(struct avro_decoder *d, uint64_t size, struct
     return out->size == size || avro_is_cut_off(d);
 }
 
-static inline bool avro_take_bytes(struct avro_decoder *d, struct bytes *out)
+__attribute__((always_inline)) static inline bool avro_take_bytes(struct avro_decoder *d,
+                                                                  struct bytes *out)
 {
     int64_t size = 0;
     return avro_take_long(d, &size) && avro_take_fixed(d, (uint64_t)size, out);
@@ -65,10 +67,12 @@ static bool avro_read_nested(struct avro_decoder *d, const struct serde_type *ty
                              struct serde_value *out);
 
 /* *out is null before. */
-static inline bool avro_read_value(struct avro_decoder *d, const struct serde_type *type,
-                                   struct serde_value *out)
+__attribute__((always_inline)) static inline bool avro_read_value(struct avro_decoder *d,
+                                                                  const struct serde_type *type,
+                                                                  struct serde_value *out)
 {
     const struct serde_field *choice = NULL;
+    struct bytes bytes;
     int64_t number = 0;
     if (type->kind == KIND_NULLABLE) {
         if ((choice = avro_take_choice(d, type)) == NULL) {
@@ -82,10 +86,9 @@ static inline bool avro_read_value(struct avro_decoder *d, const struct serde_ty
         return true;
     case KIND_BOOLEAN:
         out->kind = SERDE_BOOLEAN;
-        out->integer = reader_u8(&d->in);
-        return d->in.failed ? avro_is_cut_off(d)
-                            : out->integer <= 1 ||
-                                  output_fail(d->out, STATUS_INVALID, "is neither true nor false");
+        return avro_take_fixed(d, 1, &bytes) &&
+               ((out->integer = bytes.data[0]) <= 1 ||
+                output_fail(d->out, STATUS_INVALID, "is neither true nor false"));
     case KIND_INT32:
     case KIND_INT64:
         if (!avro_take_long(d, &number)) {
@@ -96,9 +99,11 @@ static inline bool avro_read_value(struct avro_decoder *d, const struct serde_ty
                output_fail(d->out, STATUS_INVALID, "is too large for an int");
     case KIND_FLOAT:
     case KIND_DOUBLE:
-        *out =
-            value_of_real(type, type->kind == KIND_FLOAT ? reader_u32(&d->in) : reader_u64(&d->in));
-        return !d->in.failed || avro_is_cut_off(d);
+        if (!avro_take_fixed(d, type->kind == KIND_FLOAT ? 4 : 8, &bytes)) {
+            return false;
+        }
+        *out = value_of_real(type, bytes.size == 4 ? get_u32(bytes.data) : get_u64(bytes.data));
+        return true;
     case KIND_STRING:
     case KIND_BYTES:
         out->kind = SERDE_UNREAD;
@@ -181,8 +186,9 @@ static bool avro_read_blocks(struct avro_decoder *d, struct serde_value *list)
     return true;
 }
 
-static bool avro_read_nested(struct avro_decoder *d, const struct serde_type *type,
-                             struct serde_value *out)
+__attribute__((noinline)) static bool avro_read_nested(struct avro_decoder *d,
+                                                       const struct serde_type *type,
+                                                       struct serde_value *out)
 {
     out->kind = SERDE_UNREAD;
     bool is_good =

@@ -17,23 +17,31 @@ static bool wire_is_cut_off(struct serde_output *o)
 }
 
 /* Anything but a group. */
-static inline struct wire_value wire_take(struct reader *in, unsigned wire)
+__attribute__((always_inline)) static inline struct wire_value wire_take(struct reader *in,
+                                                                         unsigned wire)
 {
-    struct wire_value value = {.wire = wire, .bytes.data = in->rest.data};
-    value.number = wire == WIRE_32   ? reader_u32(in)
-                   : wire == WIRE_64 ? reader_u64(in)
-                                     : reader_varint(in);
-    if (wire == WIRE_BYTES && value.number <= in->rest.size) {
-        value.bytes = bytes_of(in->rest.data, value.number);
-        in->rest = bytes_of(in->rest.data + value.number, in->rest.size - value.number);
-    } else if (wire != WIRE_VARINT && wire != WIRE_32 && wire != WIRE_64) {
+    struct wire_value value = {.wire = wire};
+    value.number = wire == WIRE_32 ? 4 : wire == WIRE_64 ? 8 : reader_varint(in);
+    if (wire == WIRE_VARINT) {
+        return value;
+    }
+    if (value.number > in->rest.size ||
+        (wire != WIRE_BYTES && wire != WIRE_32 && wire != WIRE_64)) {
         in->failed = true;
+        return value;
+    }
+    value.bytes = bytes_of(in->rest.data, value.number);
+    in->rest = bytes_of(in->rest.data + value.number, in->rest.size - value.number);
+    if (wire != WIRE_BYTES) {
+        value.number = wire == WIRE_32 ? get_u32(value.bytes.data) : get_u64(value.bytes.data);
     }
     return value;
 }
 
-static struct wire_value wire_take_group(struct reader *in)
+/* Returns what is behind it. */
+static struct reader wire_take_group(struct reader rest, struct bytes *out)
 {
+    struct reader *in = &rest;
     const uint8_t *from = in->rest.data, *end = from;
     for (size_t depth = 1; depth > 0 && !in->failed;) {
         end = in->rest.data;
@@ -44,21 +52,21 @@ static struct wire_value wire_take_group(struct reader *in)
             (void)wire_take(in, wire);
         }
     }
-    return (struct wire_value){.wire = WIRE_GROUP, .bytes = bytes_of(from, (size_t)(end - from))};
+    *out = bytes_of(from, (size_t)(end - from));
+    return rest;
 }
 
 const struct serde_field *protobuf_field(const struct serde_type *type, int64_t number)
 {
-    if (number >= 1 && number <= type->count && type->kind == KIND_RECORD &&
-        type->fields[number - 1].number == number) {
-        return &type->fields[number - 1];
-    }
     ARRAY_SEARCH(uint32_t, at, type->count, type->sorted[at]->number < number);
     return at < type->count && type->sorted[at]->number == number ? type->sorted[at] : NULL;
 }
 
 static inline bool wire_fits(struct serde_output *o, const struct serde_type *type, unsigned wire)
 {
+    if (wire == type->wire && type->kind != KIND_ARRAY && type->kind != KIND_UNDEFINED) {
+        return true;
+    }
     bool is_packed = type->kind == KIND_ARRAY && wire == WIRE_BYTES;
     type = type->kind == KIND_ARRAY ? type->item : type;
     if (type->kind == KIND_UNDEFINED) {
@@ -73,7 +81,8 @@ static inline bool wire_fits(struct serde_output *o, const struct serde_type *ty
 }
 
 /* Of a nested type it is an empty list, or a message that has no items yet. */
-static inline struct serde_value wire_scalar(const struct serde_type *type, struct wire_value from)
+__attribute__((always_inline)) static inline struct serde_value wire_scalar(
+    const struct serde_type *type, struct wire_value from)
 {
     const uint64_t bits = from.number;
     switch ((unsigned)type->kind) {
@@ -137,8 +146,9 @@ static bool wire_read_entry(struct serde_output *o, struct bytes bytes, struct s
 }
 
 /* One occurrence of a list or a map. */
-static bool wire_read_items(struct serde_output *o, struct wire_value from,
-                            struct serde_value *list)
+__attribute__((noinline)) static bool wire_read_items(struct serde_output *o,
+                                                      struct wire_value from,
+                                                      struct serde_value *list)
 {
     const struct serde_type *type = list->type->item;
     if (list->type->kind == KIND_MAP) {
@@ -162,9 +172,11 @@ static bool wire_read_items(struct serde_output *o, struct wire_value from,
 }
 
 /* Behind its fields, a message has an item for each oneof: the one of its fields that is set. */
-static inline bool wire_read_field(struct serde_output *o, const struct serde_type *message,
-                                   const struct serde_field *field, struct wire_value from,
-                                   struct serde_value *items)
+__attribute__((always_inline)) static inline bool wire_read_field(struct serde_output *o,
+                                                                  const struct serde_type *message,
+                                                                  const struct serde_field *field,
+                                                                  struct wire_value from,
+                                                                  struct serde_value *items)
 {
     const struct serde_type *type = field->type;
     struct serde_value *item = &items[field - message->fields];
@@ -202,9 +214,18 @@ static bool wire_read_message(struct serde_output *o, const struct serde_type *t
         .kind = SERDE_UNREAD, .type = type, .items = items, .count = type->count};
     for (struct reader in = reader_of(bytes); in.rest.size > 0;) {
         const uint64_t tag = reader_varint(&in);
-        const struct serde_field *field = protobuf_field(type, (int64_t)(tag >> 3));
-        const struct wire_value from =
-            (tag & 7) == WIRE_GROUP ? wire_take_group(&in) : wire_take(&in, tag & 7);
+        const uint64_t at = (tag >> 3) - 1; /* where most fields are */
+        const struct serde_field *field =
+            at < type->count && (uint64_t)type->fields[at].number == at + 1
+                ? &type->fields[at]
+                : protobuf_field(type, (int64_t)(tag >> 3));
+        struct bytes group = {0};
+        if ((tag & 7) == WIRE_GROUP) {
+            in = wire_take_group(in, &group);
+        }
+        const struct wire_value from = (tag & 7) == WIRE_GROUP
+                                           ? (struct wire_value){WIRE_GROUP, 0, group}
+                                           : wire_take(&in, tag & 7);
         if (in.failed || tag >> 3 == 0) {
             (void)wire_is_cut_off(o);
             return field != NULL && output_fail_in(o, field);

@@ -147,14 +147,13 @@ enum status serde_resolve(struct serde_resolver *resolver, const struct serde_sc
                           struct error *error)
 {
     struct serde_type *type = schema->root;
-    if (schema->format == SERDE_PROTOBUF) {
+    struct bytes payload = record->payload;
+    if (schema->format == SERDE_PROTOBUF &&
+        (record->is_compressed || payload.size == 0 ||
+         (type = protobuf_message(schema, record, &payload)) == NULL)) {
         struct arena arena = {0};
         char cause[ERROR_TEXT_BYTES];
-        struct serde_output o; /* not zeroed: this is done for each record */
-        struct bytes payload;
-        o.arena = &arena;
-        o.cause = cause;
-        o.path_count = 0;
+        struct serde_output o = {.arena = &arena, .cause = cause};
         bool is_open = serde_open(&o, schema, record, &type, &payload);
         arena_release(&arena);
         if (!is_open) {
@@ -187,13 +186,18 @@ enum status serde_resolve(struct serde_resolver *resolver, const struct serde_sc
 static bool apply_step(struct serde_output *o, const struct binding *binding,
                        struct serde_value *value);
 
-static inline bool apply(struct serde_output *o, const struct binding *binding,
-                         struct serde_value *value)
+__attribute__((always_inline)) static inline bool apply(struct serde_output *o,
+                                                        const struct binding *binding,
+                                                        struct serde_value *value)
 {
     if (binding->step != BIND_VALUE) {
         return apply_step(o, binding, value);
     }
     if (value->kind != SERDE_UNREAD) {
+        return true;
+    }
+    if (value->type->kind == KIND_STRING && utf8_is_valid(value->bytes)) {
+        value->kind = SERDE_STRING;
         return true;
     }
     bool is_good = value_interpret(o, value);
@@ -205,11 +209,17 @@ static bool apply_row(struct serde_output *o, const struct binding *binding,
                       struct serde_value *value)
 {
     struct serde_value *items = output_values(o, binding->count);
-    for (uint32_t i = 0; items != NULL && i < binding->count; i++) {
-        const struct binding *part = &binding->parts[i];
-        items[i] = part->from == BIND_ITSELF ? *value : value->items[part->from];
-        if (!apply(o, part, &items[i])) {
-            return output_fail_in(o, &binding->shape->fields[i]);
+    const struct binding *part = binding->parts,
+                         *end = items != NULL ? part + binding->count : part;
+    const struct serde_value *source = value->items;
+    for (struct serde_value *item = items; part < end; part++, item++) {
+        if (part->step == BIND_CONSTANT) {
+            *item = part->constant;
+            continue;
+        }
+        *item = part->from == BIND_ITSELF ? *value : source[part->from];
+        if (!apply(o, part, item)) {
+            return output_fail_in(o, &binding->shape->fields[item - items]);
         }
     }
     *value = (struct serde_value){

@@ -6,6 +6,7 @@
 #include "lib/record/columns.h"
 #include "lib/record/debezium.h"
 #include "lib/record/scan.h"
+#include "lib/serde/resolve.h"
 #include "tests/fuzz/fuzz.h"
 
 static struct bytes take_text(struct bytes *input)
@@ -51,6 +52,44 @@ static void check_record(const struct serde_schema *schema, const struct framing
     check_stated(stated);
 }
 
+/* Against a column of each kind for each of a few names that the seeds have. */
+static void check_resolved(const struct serde_schema *schema, const struct framing *record,
+                           bool keeps_unread)
+{
+    static const char *const names[] = {"id", "a", "after", "next", "items", "string"};
+    enum { NAMES = sizeof(names) / sizeof(names[0]), KINDS = SERDE_COLUMN_ROW + 1 };
+    AUTO(serde_history_release) struct serde_history history = {0};
+    AUTO(arena_release) struct arena arena = {0};
+    AUTO(buf_release) struct buf json = {0};
+    struct serde_column columns[2][NAMES * KINDS];
+    for (size_t i = 0; i < (size_t)NAMES * KINDS; i++) {
+        const enum serde_column_kind kind = (enum serde_column_kind)(i % KINDS);
+        columns[0][i] = columns[1][i] =
+            (struct serde_column){.name = bytes_of_string(names[i / KINDS]), .kind = kind};
+        columns[0][i].children = &columns[1][kind == SERDE_COLUMN_ROW ? 0 : i / KINDS];
+        columns[0][i].count = kind == SERDE_COLUMN_ROW ? (size_t)NAMES * KINDS : 1;
+        columns[1][i].kind = kind > SERDE_COLUMN_BINARY ? SERDE_COLUMN_ANY : kind;
+    }
+    struct serde_resolver *resolver =
+        serde_resolver_new(&(struct serde_reader){.columns = columns[0],
+                                                  .count = (size_t)NAMES * KINDS,
+                                                  .history = &history,
+                                                  .keeps_unread = keeps_unread});
+    const struct serde_resolution *resolution = NULL;
+    struct serde_row row;
+    struct error error;
+    if (serde_resolve(resolver, schema, record, &resolution, &error) == STATUS_OK &&
+        resolution->is_typed && serde_read(resolution, record, &arena, &row, &error) == STATUS_OK &&
+        serde_value_json(&row.value, &json, &error) == STATUS_OK) {
+        struct json_reader reader = scan_of(buf_bytes(&json), NULL);
+        CHECK(scan_value(&reader, NULL) && reader.at == reader.end);
+    }
+    json.size = 0;
+    CHECK(serde_history_write(&history, &json) == STATUS_OK);
+    CHECK(serde_history_merge(&history, buf_bytes(&json)) == STATUS_OK);
+    serde_resolver_free(resolver);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     if (size == 0) {
@@ -67,6 +106,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             STATUS_OK &&
         framing_read(input, &record)) {
         check_record(schema, &record);
+        check_resolved(schema, &record, size % 2 == 0);
     }
     serde_free(schema);
     return 0;

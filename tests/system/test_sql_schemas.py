@@ -67,8 +67,8 @@ def test_an_update_knows_a_name_whose_records_are_gone(sql, registry):
     sql.written(name, 1)
     sql.cluster.run("weirctl", "sql", "stop", name)
     sql.cluster.run("weirctl", "stream", "delete", topic, "--yes")
-    wait_for("the topic is made again", 60, lambda: sql.run("weirctl", "stream", "create", topic, "--shards", "1").returncode == 0)
-    sql.produce(topic, ("k", second + b"\x08\2\x10\x70", {"partition": 0}))
+    wait_for("the topic is gone", 60, lambda: sql.run("weirctl", "stream", "describe", topic).returncode != 0)
+    Sql(sql.cluster, sql.kafka).produce(sql.kafka.create_topic(2, name=topic), ("k", second + b"\x08\2\x10\x70"))
     assert 'has the column "amount"' in sql.refusal(table + "SELECT * FROM t")
     sql.cluster.run("weirctl", "sql", "update", name, "-", "--from", "trim-horizon",
                     stdin=table + ALERTS.replace("'OUT'", f"'{name}'").replace("100", "101"))

@@ -319,8 +319,8 @@ static void describe_failure(const struct framing *framing, const char *why,
 }
 
 /* For one column, or else for what is within the member. */
-static bool fill_from_json(struct filling *f, const struct target *target,
-                           const struct serde_value *value)
+__attribute__((noinline)) static bool fill_from_json(struct filling *f, const struct target *target,
+                                                     const struct serde_value *value)
 {
     struct error why;
     struct bytes json;
@@ -347,12 +347,11 @@ static bool cell_of_exact(int128 number, int32_t scale, struct type type, union 
         return number > -power_of_ten(type.precision) && number < power_of_ten(type.precision);
     }
     out->integer = (int64_t)number;
-    return scale == 0 &&
-           (type.kind == TYPE_BIGINT || (type.kind == TYPE_INTEGER && number == (int32_t)number));
+    return scale == 0 && type.kind == TYPE_BIGINT;
 }
 
 /* What is not in the record itself does not outlast it. */
-static bool cell_of_bytes(const struct filling *f, struct bytes bytes, union cell *out)
+static inline bool cell_of_bytes(const struct filling *f, struct bytes bytes, union cell *out)
 {
     const struct bytes payload = f->r->parts[FRAMING_VALUE].framing.payload;
     bool is_in_record = (uintptr_t)bytes.data - (uintptr_t)payload.data < payload.size;
@@ -361,8 +360,9 @@ static bool cell_of_bytes(const struct filling *f, struct bytes bytes, union cel
 }
 
 /* False: there is no shortcut. */
-static inline bool cell_of_value(const struct filling *f, const struct serde_value *value,
-                                 struct type type, union cell *out)
+__attribute__((always_inline)) static inline bool cell_of_value(const struct filling *f,
+                                                                const struct serde_value *value,
+                                                                struct type type, union cell *out)
 {
     int128 decimal = 0;
     switch ((unsigned)value->kind) {
@@ -371,7 +371,9 @@ static inline bool cell_of_value(const struct filling *f, const struct serde_val
         return type.kind == TYPE_BOOLEAN;
     case SERDE_INTEGER:
         out->integer = value->integer;
-        return type.kind == TYPE_BIGINT || cell_of_exact(value->integer, 0, type, out);
+        return type.kind == TYPE_BIGINT ||
+               (type.kind == TYPE_INTEGER && out->integer == (int32_t)out->integer) ||
+               cell_of_exact(value->integer, 0, type, out);
     case SERDE_DOUBLE:
         *out = (union cell){.exact = {value->real, 0}};
         return type_is_double(type) && fabs(value->real) < 0x1p53;
@@ -393,8 +395,9 @@ static inline bool cell_of_value(const struct filling *f, const struct serde_val
     }
 }
 
-static inline bool fill_column(struct filling *f, const struct target *target,
-                               const struct serde_value *value)
+__attribute__((always_inline)) static inline bool fill_column(struct filling *f,
+                                                              const struct target *target,
+                                                              const struct serde_value *value)
 {
     struct column *to = &f->sink->batch->columns[f->sink->first + target->column];
     const size_t row = f->sink->batch->count;
@@ -409,9 +412,9 @@ static inline bool fill_column(struct filling *f, const struct target *target,
 
 static bool fill_row(struct filling *f, const struct target *targets, const struct serde_value *row)
 {
-    for (size_t i = 0; i < row->count; i++) {
-        const struct target *target = &targets[i];
-        const struct serde_value *value = &row->items[i];
+    const struct target *target = targets;
+    for (const struct serde_value *value = row->items, *end = value + row->count; value < end;
+         value++, target++) {
         if (value->kind != SERDE_NULL && target->member &&
             !(target->column != SIZE_MAX ? fill_column(f, target, value)
               : value->kind == SERDE_ROW ? fill_row(f, target->children, value)
