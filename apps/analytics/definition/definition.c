@@ -164,6 +164,17 @@ void partial_totals_write(const struct partial_totals list[PARTIAL_TOTALS_MAX], 
     code_partials(&(struct codec){.out = out}, memcpy(copy, list, sizeof(copy)));
 }
 
+/* What definition_given() needs under the newest rules. */
+static void code_given(struct codec *c, struct definition_body *body)
+{
+    OPTIONAL_NUMBER(c, "keeps_standard", body->keeps_standard);
+    OPTIONAL_TEXT(c, "forms", body->forms);
+    OPTIONAL_NUMBER(c, "is_old_text", body->is_old_text);
+    if (!c->out || body->revision >= SQL_RULES_9) { /* the controllers know a new writer by it */
+        NUMBER(c, "clock_resets", body->clock_resets);
+    }
+}
+
 static void code_body(struct codec *c, void *object)
 {
     struct definition_body *body = object;
@@ -195,12 +206,7 @@ static void code_body(struct codec *c, void *object)
         code_text(c, "reads", &body->reads);
         code_text(c, "writes", &body->writes);
     }
-    OPTIONAL_NUMBER(c, "keeps_standard", body->keeps_standard);
-    OPTIONAL_TEXT(c, "forms", body->forms);
-    OPTIONAL_NUMBER(c, "is_old_text", body->is_old_text);
-    if (!c->out || body->revision >= SQL_RULES_9) { /* the controllers know a new writer by it */
-        NUMBER(c, "clock_resets", body->clock_resets);
-    }
+    code_given(c, body);
     OPTIONAL_NUMBER(c, "loss_version", body->loss_version);
     OPTIONAL_NUMBER(c, "repeats_version", body->repeats_version);
     OPTIONAL_NUMBER(c, "lossless_ms", body->lossless_ms);

@@ -47,7 +47,7 @@ static uint32_t retired_clock(const struct shape *shape, uint32_t columns)
         return 0;
     }
     const struct watermark_side *input =
-        shape->clock_count == 1 ? watermark_side_at(shape->clock, 0) : NULL;
+        shape->clock && shape->clock_count == 1 ? watermark_side_at(shape->clock, 0) : NULL;
     uint32_t sum = shape->clocks + (shape->clock_count > 1 ? shape->withins : 0);
     if (input && !watermark_side_at(shape->clock, 1)) {
         const int64_t limits[] = {input->idle_ms, input->future_ms};
