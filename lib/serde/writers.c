@@ -145,11 +145,11 @@ static bool are_siblings(const char *a, const char *b)
                        bytes_of(b, dot_b != NULL ? (size_t)(dot_b - b) : 0));
 }
 
-/* The path of a column beside the field that has its kind and no field, or NULL. Protobuf's numbers tell a
- * field that was dropped from one that was renamed. */
+/* The path of a column beside the field that has its type and no field, or NULL. A user may have declared
+ * any type for a number. Protobuf's numbers tell a field that was dropped from one that was renamed. */
 static const char *former_name(const struct evolution *e, const struct serde_writer *writer,
                                const struct serde_resolution *resolution, const char *path,
-                               const struct column *field)
+                               const struct column *field, bool is_declared)
 {
     for (const struct serde_gap *gap = resolution->gaps; gap != NULL; gap = gap->next) {
         bool is_missing = gap->kind == SERDE_GAP_UNKNOWN ||
@@ -158,7 +158,7 @@ static const char *former_name(const struct evolution *e, const struct serde_wri
             is_missing && are_siblings(gap->path, path) ? column_at(e->columns, gap->path) : NULL;
         if (column != NULL &&
             (column->type == field->type ||
-             (column_is_number(column) && column_is_number(field))) &&
+             (is_declared && column_is_number(column) && column_is_number(field))) &&
             (column->parent->number != 0 || e->rules.adds == NULL ||
              !e->rules.adds(e->rules.writer, column->spelling))) {
             return gap->path;
@@ -182,7 +182,7 @@ static enum status note_unread(const struct evolution *e, const struct serde_wri
         const struct column *field =
             gap->kind >= SERDE_GAP_UNREAD ? column_at(&stated, gap->path) : NULL;
         const char *former = field != NULL && strncmp(gap->path, "__", 2) != 0
-                                 ? former_name(e, writer, resolution, gap->path, field)
+                                 ? former_name(e, writer, resolution, gap->path, field, !are_added)
                                  : NULL;
         char clause[NOTICE_BYTES] = "";
         if (former != NULL) {

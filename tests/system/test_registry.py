@@ -330,16 +330,17 @@ def test_a_tombstone_deletes_by_its_decoded_key(flow, readers, has_key_in_value)
 # ---- without a registry ----
 
 
-def test_a_table_waits_until_a_registry_is_named(flow, database):
+def test_a_table_rejects_records_until_a_registry_is_named(flow, database):
     value, key = flow.registry.add(ID_AND_NOTE), flow.registry.add(avro_record("Key", id="long"))
     flow.put(*((key + avro(number), value + avro(number, f"n{number}")) for number in (1, 2)), (key + avro(1), None))
     assert "schema ID 1" in flow.deliver("db", "--columns", "auto", decodes=False, check=False).stderr
     database.run(f"CREATE TABLE {flow.name} (id bigint PRIMARY KEY, note text)")
     flow.deliver("db", "--columns", "id bigint, note string", "--unique-keys", "id", decodes=False)
-    flow.waits("Confluent's schema registry framing, with schema ID 1")
+    flow.counts(0, rejected=3)
+    assert "Confluent's schema registry framing, with schema ID 1" in flow.rig.cluster.run("weir", "rejected", "list", "--delivery", flow.name).stdout
     flow.ctl("update", "--registry", flow.name)
-    flow.counts(3)
-    assert database.rows(f"SELECT * FROM {flow.name}") == [note(2)]
+    flow.ctl("rewind", "--from", "trim-horizon")
+    wait_until(lambda: database.rows(f"SELECT * FROM {flow.name}") == [note(2)], 40, lambda: flow.ctl("describe").stdout)
 
 
 @pytest.mark.main
