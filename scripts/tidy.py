@@ -140,7 +140,7 @@ LAYERS = {
     "apps/status": "lib/archive lib/kafka_topic lib/risk client/admin lib/delivery/spec lib/flow proto/schema",
     "apps/worker": "client/admin lib/flow proto/schema client/handle lib/aws lib/delivery/spec lib/process",
     "apps/rejected": "client/admin client/handle lib/flow proto/schema",
-    "apps/registry": "client/admin lib/delivery/spec lib/serde proto/schema",
+    "apps/registry": "client/admin lib/delivery/spec lib/record lib/serde proto/schema",
     "apps/topics/enqueue": "client/cluster proto/schema",
     "apps/topics/server": "apps/worker lib/access lib/objects client/consumer client/handle client/producer client/reader lib/delivery/spec lib/flow "
                           "lib/topics proto/schema",
@@ -186,7 +186,7 @@ OPEN = ("lib/kafka_topic",
         "lib/oidc", "lib/record", "lib/sql/operator", "lib/sql/store", "lib/topics", "proto/net", "proto/route", "proto/rpc", "proto/schema", "proto/wire")
 # Further public headers of other folders.
 PUBLIC = ("lib/serde/framed.h", "lib/serde/resolve.h", "lib/serde/value.h", "lib/serde/history.h", "lib/serde/table.h",
-          "lib/sql/record/resolved.h", "apps/registry/history.h",
+          "lib/sql/record/resolved.h", "apps/registry/history.h", "apps/registry/units.h",
           "lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/sql/value/rules.h",
           *(f"apps/delivery/iceberg/{name}.h" for name in ("cache", "create", "list", "metadata", "writer")),
           "apps/analytics/schedule/coordinator.h", "apps/analytics/schedule/shares.h", "apps/worker/turnstile.h",

@@ -15,7 +15,7 @@ struct history_store {
     uint32_t timeout_ms;
     /* Private: */
     bool is_synced;
-    uint64_t changes;
+    uint64_t changes, again_ms;
 };
 
 /* Adds what is stored to the history. Blocks. UNAVAILABLE with a message. */

@@ -45,11 +45,7 @@ void row_reader_release(struct row_reader *reader)
 
 static enum status mismatch(struct reading *r, const struct column *column, const char *why)
 {
-    char type[COLUMN_TYPE_BYTES];
-    struct bytes path = utf8_cut(column->path, SHOWN_BYTES);
-    return error_set(r->error, STATUS_VALIDATION,
-                     "Data does not match the schema. Column %.*s (%s) cannot take the value: %s.",
-                     (int)path.size, (const char *)path.data, column_type_text(column, type), why);
+    return cell_mismatch(column, why, r->error);
 }
 
 static enum status new_cells(struct reading *r, size_t count, struct cell **out)

@@ -63,7 +63,7 @@ struct row {
  * NOT_FOUND   only blanks are left
  * INVALID     it is not a JSON object; *error says where
  * VALIDATION  a value does not fit its column; *error names both
- * NO_MEMORY */
+ * NO_MEMORY   also if time_units_has_failed(), since the row must then be read again */
 NODISCARD enum status row_read(struct row_reader *reader, struct bytes *record, struct row *out,
                                struct error *error);
 
@@ -71,3 +71,5 @@ NODISCARD enum status row_read(struct row_reader *reader, struct bytes *record, 
  * leaves it null, except in a string or binary column. Returns NULL, or why it does not fit (a static
  * text). */
 const char *cell_parse_scalar(const struct column *column, struct cell *cell);
+/* What row_read() returns for such a reason. */
+enum status cell_mismatch(const struct column *column, const char *why, struct error *error);

@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "base/text.h"
 #include "lib/record/names.h"
+#include "lib/record/time_units.h"
 
 #define BLANKS " \n\r\t"
 
@@ -273,7 +274,10 @@ static enum status parse_arguments(struct parser *p, struct column *out)
 {
     bool is_decimal = out->type == COLUMN_DECIMAL, is_time = out->type == COLUMN_TIMESTAMP;
     out->precision = is_decimal ? 10 : 0;
-    out->time_formats = is_time ? p->options.time_formats : NULL;
+    if (is_time || out->type == COLUMN_DATE) {
+        out->time_formats = p->options.time_formats;
+        out->time_units = p->options.time_units;
+    }
     if (out->type == COLUMN_DOUBLE) {
         (void)take_keyword(p, "precision");
     }
@@ -455,6 +459,7 @@ enum status columns_parse_with(const char *text, const struct column_options *op
     struct parser p = {.at = text, .arena = &columns.arena, .error = error};
     p.options.members = copy_option(p.arena, options->members);
     p.options.time_formats = copy_option(p.arena, options->time_formats);
+    p.options.time_units = columns.time_units = time_units_keep(options->time_units);
     enum status status = p.arena->failed ? no_memory(&p) : parse_row(&p, &columns);
     if (status == STATUS_OK && options->evolves) {
         columns.evolves = true;
@@ -475,6 +480,7 @@ bool columns_are_valid(const char *text)
 
 void columns_release(struct columns *columns)
 {
+    time_units_drop(columns->time_units);
     arena_release(&columns->arena);
     *columns = (struct columns){0};
 }

@@ -60,7 +60,9 @@ struct column {
     uint32_t scale;  /* digits behind a decimal's point */
     uint32_t length; /* most characters of a string; 0: any number */
     uint32_t number; /* its index in columns.all */
-    const char *time_formats; /* of a timestamp: as in column_options; NULL: there are none */
+    const char
+        *time_formats; /* of a timestamp or a date: as in column_options; NULL: there are none */
+    struct time_units *time_units; /* of a timestamp or a date: ditto */
     const struct column *parent;
     struct column *children;
     size_t child_count;
@@ -78,6 +80,7 @@ struct column {
 struct column_options {
     const char *members;      /* lines "COLUMN MEMBER": the field of that name takes that member */
     const char *time_formats; /* lines for times_read_formatted() */
+    struct time_units *time_units; /* for time_units_read(); the columns keep a reference */
     /* The columns are inferred, so nobody has chosen to lose a value. One that `price` cannot take, or
      * would round, goes to a sibling such as `price__double` or `price__string`, if there is one. */
     bool evolves;
@@ -97,6 +100,7 @@ struct columns {
     bool evolves;
     const struct column *rest; /* COLUMN_REST; NULL: there is none */
     bool is_case_sensitive, converts_dots, is_debezium, encodes_bytes;
+    struct time_units *time_units;
     struct arena arena;
 };
 

@@ -323,7 +323,7 @@ static void print_new_fields(struct printer p, const struct column *parent)
             admits(e, parent, f->name, size_of_inferred(f), e->notes->total_max)) {
             begin_field(p, parent, f->name, NULL);
             *p.failed |=
-                inferred_write_type(f, e->rules.target == EVOLVE_FILES, p.out) != STATUS_OK;
+                inferred_write_type(f, e->rules.target != EVOLVE_FILES, p.out) != STATUS_OK;
         }
     }
 }

@@ -24,8 +24,8 @@ enum {
 enum evolve_target {
     /* It can widen integers, floats and a decimal's precision. Other values get a wider sibling. */
     EVOLVE_TABLE,
-    /* The same, but a file does not know the types of earlier ones. So a new integer becomes a double,
-     * which will also take the next file's 10.5. */
+    /* The same, but a file does not know the types of earlier ones. So a new integer becomes a double
+     * whatever its name, which will also take the next file's 10.5. */
     EVOLVE_FILES,
     /* It can change any type, and a column that is widened to a double or a decimal is to take all
      * numbers. One stray text does not turn them into text, but gets a sibling. */

@@ -174,7 +174,22 @@ static void leave_out_fields(struct inferred *values, const char *keys, const ch
     }
 }
 
+static void mark_keys(struct inferred *values, const char *keys, const char *partitions)
+{
+    for (struct inferred *field = values->fields; field != NULL; field = field->next) {
+        field->is_key = names_mention(keys, field->name) || names_mention(partitions, field->name);
+        if (field->is_key) {
+            mark_keys(field, keys, partitions);
+        }
+    }
+}
+
 /* NOLINTEND(misc-no-recursion) */
+
+void infer_mark_keys(struct infer *infer, const char *keys, const char *partitions)
+{
+    mark_keys(&infer->root, keys, partitions);
+}
 
 void inferred_leave_out_untyped(struct inferred *values)
 {
@@ -336,7 +351,7 @@ bool infer_has_failed(const struct infer *infer)
 
 struct writer {
     struct buf *out;
-    bool prefers_double, failed;
+    bool is_key, knows_identifiers, failed;
 };
 
 static void put(struct writer *w, const char *text)
@@ -353,7 +368,7 @@ static void put_number_type(struct writer *w, const struct inferred *shape)
 {
     char text[COLUMN_TYPE_BYTES];
     if (shape->seen == SEEN_INTEGER && !shape->is_beyond_bigint &&
-        (!w->prefers_double || shape->is_beyond_double)) {
+        (w->is_key || shape->is_beyond_double)) {
         put(w, "bigint");
     } else if (!shape->is_beyond_double) {
         put(w, "double");
@@ -367,9 +382,23 @@ static void put_number_type(struct writer *w, const struct inferred *shape)
     }
 }
 
+/* Such as id, order_id, userId or item_ids. */
+static bool names_identifier(struct bytes name)
+{
+    size_t size = name.size - (name.size > 0 && (name.data[name.size - 1] | 0x20) == 's');
+    if (size < 2 || strncasecmp((const char *)name.data + size - 2, "id", 2) != 0) {
+        return false;
+    }
+    uint8_t before = size > 2 ? name.data[size - 3] : '_';
+    return isalnum(before) == 0 || (name.data[size - 2] == 'I' && isupper(before) == 0);
+}
+
 /* NOLINTNEXTLINE(misc-no-recursion): at most COLUMN_DEPTH_MAX deep */
 static void put_type(struct writer *w, const struct inferred *shape)
 {
+    if (shape->name.size > 0) { /* an element is as its list */
+        w->is_key = shape->is_key || (w->knows_identifiers && names_identifier(shape->name));
+    }
     enum seen seen = inferred_kind(shape);
     if (seen == SEEN_OBJECT && shape->is_map) {
         put(w, "map<string,string>");
@@ -395,16 +424,17 @@ static void put_type(struct writer *w, const struct inferred *shape)
     }
 }
 
-enum status inferred_write_type(const struct inferred *values, bool prefers_double, struct buf *out)
+enum status inferred_write_type(const struct inferred *values, bool knows_identifiers,
+                                struct buf *out)
 {
-    struct writer w = {.out = out, .prefers_double = prefers_double};
+    struct writer w = {.out = out, .knows_identifiers = knows_identifiers};
     put_type(&w, values);
     return w.failed ? STATUS_NO_MEMORY : STATUS_OK;
 }
 
 enum status infer_write(const struct infer *infer, struct buf *out)
 {
-    struct writer w = {.out = out};
+    struct writer w = {.out = out, .knows_identifiers = true};
     for (const struct inferred *field = infer->root.fields; field != NULL; field = field->next) {
         put(&w, field == infer->root.fields ? "" : ", ");
         put_name(&w, field->name);

@@ -28,6 +28,7 @@ struct inferred {
     bool has_null;
     bool has_other_text;   /* a string that is no ISO time with seconds */
     bool is_beyond_double; /* a number has digits that a double would lose */
+    bool is_key;           /* so its integers need no room for fractions */
     bool is_map;           /* its names are data rather than fields */
     struct inferred *element;
     struct inferred *fields, *next;
@@ -62,6 +63,8 @@ void infer_leave_out(struct infer *infer, const char *name);
 /* Forgets the fields, at any depth, that have only been null or empty, and so have no type yet. A
  * top-level member stays if one of the two lists mentions it, or if no other member would be left. */
 void infer_leave_out_untyped(struct infer *infer, const char *keys, const char *partitions);
+/* Sets `is_key` in the fields that one of the two lists mentions. */
+void infer_mark_keys(struct infer *infer, const char *keys, const char *partitions);
 struct infer_counts infer_counts(const struct infer *infer);
 const struct inferred *infer_root(const struct infer *infer);
 
@@ -76,8 +79,10 @@ void inferred_leave_out_untyped(struct inferred *values);
 enum seen inferred_kind(const struct inferred *values);
 
 /* Appends the columns, in the order in which their members were met; nothing if there were none.
+ * Integers give a double, since JavaScript writes the price 10.00 as 10. They give a bigint if they have
+ * over 15 digits, or are keys: marked ones, and those with a name such as id, order_id or userId.
  * NO_MEMORY. */
 NODISCARD enum status infer_write(const struct infer *infer, struct buf *out);
-/* Appends one type. With `prefers_double`, that is also the type of small integers. NO_MEMORY. */
-NODISCARD enum status inferred_write_type(const struct inferred *values, bool prefers_double,
+/* Appends one type. Only with `knows_identifiers` does a name make a key. NO_MEMORY. */
+NODISCARD enum status inferred_write_type(const struct inferred *values, bool knows_identifiers,
                                           struct buf *out);

@@ -11,7 +11,7 @@
 #include "base/text.h"
 #include "lib/record/cells.h"
 #include "lib/record/names.h"
-#include "lib/record/times.h"
+#include "lib/record/time_units.h"
 
 static const char not_a_number[] = "it is not a number";
 static const char out_of_range[] = "it is out of range";
@@ -164,12 +164,34 @@ static const char *read_decimal(struct bytes text, const struct column *column, 
     return is_exact ? NULL : "it has too many digits after the point";
 }
 
+/* Of a date, only a stated unit counts: a pattern's zone could change the day. */
+static const char *read_instant(const struct column *column, const struct cell *cell,
+                                int64_t *out_us)
+{
+    bool is_date = column->type == COLUMN_DATE;
+    const char *formats = column->time_formats;
+    if (formats != NULL &&
+        (!is_date || times_unit_of_format(bytes_of_string(formats)) != TIME_UNIT_NONE)) {
+        bool is_day = is_date && cell->text.size == strlen("20260201");
+        const char *why = times_read_formatted(is_day ? "" : formats, cell->text, out_us);
+        if (!times_is_unknown(why)) {
+            return why;
+        }
+    }
+    return time_units_read(column->time_units, time_column_key(0, column->path), cell->text,
+                           cell->is_quoted, is_date, out_us);
+}
+
+static const char *read_date(const struct column *column, struct cell *cell)
+{
+    int64_t us = 0;
+    const char *why = read_instant(column, cell, &us);
+    return why != NULL ? why : times_local_as_date(us, &cell->number);
+}
+
 static const char *read_timestamp(const struct column *column, struct cell *cell)
 {
-    const char *why = column->time_formats == NULL
-                          ? times_read_timestamp(cell->text, cell->is_quoted, &cell->number)
-                          : times_read_formatted(column->time_formats, cell->text, cell->is_quoted,
-                                                 &cell->number);
+    const char *why = read_instant(column, cell, &cell->number);
     if (why == NULL && column->precision == 3) {
         cell->number = times_floor(cell->number, 1000) * 1000;
     }
@@ -230,7 +252,7 @@ const char *cell_parse_scalar(const struct column *column, struct cell *cell)
     case COLUMN_DECIMAL:
         return read_decimal(cell->text, column, &cell->decimal);
     case COLUMN_DATE:
-        return times_read_date(cell->text, &cell->number);
+        return read_date(column, cell);
     case COLUMN_TIMESTAMP:
         return read_timestamp(column, cell);
     case COLUMN_ARRAY:
@@ -240,4 +262,16 @@ const char *cell_parse_scalar(const struct column *column, struct cell *cell)
     default:
         return "it is not an object";
     }
+}
+
+enum status cell_mismatch(const struct column *column, const char *why, struct error *error)
+{
+    enum { PATH_SHOWN_BYTES = 40 };
+    char type[COLUMN_TYPE_BYTES];
+    struct bytes path = utf8_cut(column->path, PATH_SHOWN_BYTES);
+    return error_set(
+        error, time_units_has_failed(why) ? STATUS_NO_MEMORY : STATUS_VALIDATION,
+        "Data does not match the schema. Column %.*s (%s) cannot take the value: %s%s.",
+        (int)path.size, (const char *)path.data, column_type_text(column, type), why,
+        time_units_has_rejected(why) ? "; state the unit with --time-format" : "");
 }

@@ -1,4 +1,5 @@
 #include "lib/record/time_pattern.h"
+#include "lib/record/times.h"
 
 #include <string.h>
 #include <strings.h>
@@ -122,17 +123,12 @@ enum status time_pattern_check_java(struct bytes text, struct error *error)
                : STATUS_OK;
 }
 
-bool time_format_is_millis(struct bytes format)
-{
-    return format.size == 6 && strncasecmp((const char *)format.data, "millis", 6) == 0;
-}
-
 const char *time_format_check(const char *format)
 {
     struct time_pattern pattern = {.dialect = TIME_DIALECT_JODA,
                                    .rest = bytes_of(format, strcspn(format, "\n"))};
     bool has[UINT8_MAX + 1] = {false};
-    if (time_format_is_millis(pattern.rest)) {
+    if (times_unit_of_format(pattern.rest) != TIME_UNIT_NONE) {
         return NULL;
     }
     for (struct time_token token; time_pattern_next(&pattern, &token);) {

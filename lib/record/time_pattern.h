@@ -38,10 +38,9 @@ char time_pattern_unknown_letter(struct time_pattern pattern);
 
 /* Of TIME_DIALECT_JAVA. INVALID, with Java's message. */
 NODISCARD enum status time_pattern_check_java(struct bytes text, struct error *error);
-/* Of one of Firehose's TimestampFormats: "millis", or TIME_DIALECT_JODA. Returns NULL, or why it is not
+/* Of one of Firehose's TimestampFormats: a unit such as "millis", or TIME_DIALECT_JODA. Returns NULL, or why it is not
  * supported (a static text). */
 const char *time_format_check(const char *format);
-bool time_format_is_millis(struct bytes format);
 
 /* ---- writing ---- */
 

@@ -348,7 +348,7 @@ const char *times_read_text(struct bytes text, struct iso_time *out)
 
 /* yyyyMMdd, yyyyMMddHHmm, yyyyMMddHHmmss or yyyyMMddHHmmssSSS of the years 1900 to 2199. Ten digits
  * are always Unix seconds: those of the 2030s begin with 19 and 20. */
-static bool spells_time(const struct numeral *n, int64_t *out_us)
+bool times_spelled_by_digits(const struct numeral *n, int64_t *out_us)
 {
     size_t digits = n->whole.size;
     bool is_plain = n->is_plain || (digits == 14 && !n->is_negative && n->exponent == 0);
@@ -373,26 +373,51 @@ static bool spells_time(const struct numeral *n, int64_t *out_us)
     return true;
 }
 
-/* The unit follows from the magnitude. A fraction is rounded: it may have been a double. */
+static const char too_large[] = "it is too large for a Unix time";
+
+/* A fraction is rounded: it may have been a double. */
+static const char *read_count(const struct numeral *n, enum time_unit unit, int64_t *out_us)
+{
+    const int128 limit = (int128)YEAR_10000_MS * 1000;
+    const bool is_nanos = unit == TIME_UNIT_NANOS;
+    int128 value = 0;
+    if (!numeral_scale(n, is_nanos ? 0 : 3 * (TIME_UNIT_MICROS - (int)unit) + 1, &value,
+                       &(bool){false})) {
+        return too_large;
+    }
+    value = is_nanos ? value / 1000 - (value % 1000 < 0) : (value + (value < 0 ? -5 : 5)) / 10;
+    if (value >= limit || value <= -limit) {
+        return too_large;
+    }
+    *out_us = (int64_t)value;
+    return NULL;
+}
+
+/* The unit follows from the magnitude. */
 static const char *read_unix(const struct numeral *n, int64_t *out_us)
 {
-    static const char too_large[] = "it is too large for a Unix time";
     int128 value = 0;
-    bool is_exact = false;
-    if (!numeral_scale(n, 0, &value, &is_exact) || value > INT64_MAX || value < -INT64_MAX) {
+    if (!numeral_scale(n, 0, &value, &(bool){false}) || value > INT64_MAX || value < -INT64_MAX) {
         return too_large;
     }
     int64_t size = (int64_t)(value < 0 ? -value : value);
-    if (size >= YEAR_10000_MS * 1000) {
-        *out_us = times_floor((int64_t)value, 1000);
-        return NULL;
+    return read_count(n,
+                      size < SECONDS_BELOW          ? TIME_UNIT_SECONDS
+                      : size < YEAR_10000_MS        ? TIME_UNIT_MILLIS
+                      : size < YEAR_10000_MS * 1000 ? TIME_UNIT_MICROS
+                                                    : TIME_UNIT_NANOS,
+                      out_us);
+}
+
+const char *times_read_in(enum time_unit unit, struct bytes text, int64_t *out_us)
+{
+    struct numeral n;
+    if (!numeral_read(text, &n)) {
+        return unknown;
     }
-    int scale = size < SECONDS_BELOW ? 6 : size < YEAR_10000_MS ? 3 : 0;
-    if (!numeral_scale(n, scale + 1, &value, &is_exact)) {
-        return too_large;
-    }
-    *out_us = (int64_t)((value + (value < 0 ? -5 : 5)) / 10);
-    return NULL;
+    return unit != TIME_UNIT_DIGITS              ? read_count(&n, unit, out_us)
+           : times_spelled_by_digits(&n, out_us) ? NULL
+                                                 : unknown;
 }
 
 const char *times_read_timestamp(struct bytes text, bool is_quoted, int64_t *out_us)
@@ -410,7 +435,7 @@ const char *times_read_timestamp(struct bytes text, bool is_quoted, int64_t *out
         *out_us = (int64_t)n.digits * (digits == 10 ? SECOND_US : 1000);
         return NULL;
     }
-    if (spells_time(&n, out_us)) { /* as a Unix time 8 digits are in 1970, 12 in 1976 */
+    if (times_spelled_by_digits(&n, out_us)) { /* as a Unix time 8 digits are in 1970, 12 in 1976 */
         return digits == 12 || (digits == 8 && !is_quoted) ? ambiguous_digits : NULL;
     }
     /* "2026", "202602", "260201", "01022026", or a day of a spreadsheet */
@@ -428,7 +453,7 @@ const char *times_read_local(struct bytes text, int64_t *out_us)
         struct iso_time parts = {0};
         why = times_read_text(text, &parts);
         us = parts.local_us;
-    } else if (spells_time(&n, &us)) {
+    } else if (times_spelled_by_digits(&n, &us)) {
         why = n.whole.size == 12 ? ambiguous_digits : NULL;
     } else { /* a small number may count days or seconds */
         why = n.whole.size <= 8 ? ambiguous_digits : read_unix(&n, &us);
@@ -441,9 +466,11 @@ const char *times_read_date(struct bytes text, int64_t *out_days)
 {
     int64_t us = 0;
     const char *why = times_read_local(text, &us);
-    if (why != NULL) {
-        return why;
-    }
+    return why != NULL ? why : times_local_as_date(us, out_days);
+}
+
+const char *times_local_as_date(int64_t us, int64_t *out_days)
+{
     *out_days = us / DAY_US;
     return us % DAY_US == 0 ? NULL : "its time of day would be lost; use a timestamp column";
 }
@@ -470,36 +497,38 @@ bool times_has_offset(struct bytes text, int64_t *out_us)
 
 /* ---- formats that a definition names ---- */
 
-/* False: it is no number, or is beyond the year 9999. */
-static bool read_millis(struct bytes text, int64_t *out_us)
+enum time_unit times_unit_of_format(struct bytes format)
 {
-    struct numeral n;
-    int128 us = 0, limit = (int128)YEAR_10000_MS * 1000;
-    bool is_exact = false;
-    bool good =
-        numeral_read(text, &n) && numeral_scale(&n, 3, &us, &is_exact) && us < limit && us > -limit;
-    *out_us = good ? (int64_t)us : 0;
-    return good;
+    static const char *const names[] = {[TIME_UNIT_SECONDS] = "seconds",
+                                        [TIME_UNIT_MILLIS] = "millis",
+                                        [TIME_UNIT_MICROS] = "micros",
+                                        [TIME_UNIT_NANOS] = "nanos"};
+    for (enum time_unit unit = TIME_UNIT_SECONDS; unit <= TIME_UNIT_NANOS; unit++) {
+        if (format.size == strlen(names[unit]) &&
+            strncasecmp((const char *)format.data, names[unit], format.size) == 0) {
+            return unit;
+        }
+    }
+    return TIME_UNIT_NONE;
 }
 
-const char *times_read_formatted(const char *formats, struct bytes text, bool is_quoted,
-                                 int64_t *out_us)
+const char *times_read_formatted(const char *formats, struct bytes text, int64_t *out_us)
 {
-    bool has_matched = false;
+    const char *why = unknown;
     for (const char *format = formats;
-         text.size > 0 && text.size < TEXT_BYTES && *format != '\0';) {
+         why != NULL && text.size > 0 && text.size < TEXT_BYTES && *format != '\0';) {
         const struct time_pattern pattern = {.dialect = TIME_DIALECT_JODA,
                                              .rest = bytes_of(format, strcspn(format, "\n"))};
-        enum time_match match = !time_format_is_millis(pattern.rest)
-                                    ? time_pattern_read(pattern, text, out_us)
-                                : read_millis(text, out_us) ? TIME_MATCHES
-                                                            : TIME_DOES_NOT_MATCH;
-        if (match == TIME_MATCHES) {
-            return NULL;
+        enum time_unit unit = times_unit_of_format(pattern.rest);
+        if (unit != TIME_UNIT_NONE) {
+            const char *own = times_read_in(unit, text, out_us);
+            why = own != unknown ? own : why;
+        } else {
+            enum time_match match = time_pattern_read(pattern, text, out_us);
+            why = match == TIME_MATCHES ? NULL : match == TIME_DOES_NOT_EXIST ? no_such_time : why;
         }
-        has_matched |= match == TIME_DOES_NOT_EXIST;
         format += pattern.rest.size;
         format += *format == '\n';
     }
-    return has_matched ? no_such_time : times_read_timestamp(text, is_quoted, out_us);
+    return why;
 }

@@ -12,13 +12,28 @@
 
 enum { SECOND_US = 1000000 };
 
-/* Microseconds since 1970; finer digits are cut off. */
+/* What a number counts. Stores keep these values. */
+enum time_unit {
+    TIME_UNIT_NONE,
+    TIME_UNIT_SECONDS,
+    TIME_UNIT_MILLIS,
+    TIME_UNIT_MICROS,
+    TIME_UNIT_NANOS,
+    TIME_UNIT_DIGITS, /* nothing: it spells the time, as 20260201100000 does */
+};
+
+/* Microseconds since 1970; finer digits are cut off. A number's unit follows from its size, which is wrong
+ * near 1970. So columns are read by time_units.h. */
 const char *times_read_timestamp(struct bytes text, bool is_quoted, int64_t *out_us);
 
-/* As times_read_timestamp(), but `formats` are tried first: one on each line, either "millis" or a
- * pattern of Joda-Time that time_format_check() accepts. */
-const char *times_read_formatted(const char *formats, struct bytes text, bool is_quoted,
-                                 int64_t *out_us);
+/* The same for a number of this unit, up to the year 9999. */
+const char *times_read_in(enum time_unit unit, struct bytes text, int64_t *out_us);
+
+/* Tries `formats`: one on each line, which time_format_check() accepts. times_is_unknown() of the result:
+ * none of them matches. */
+const char *times_read_formatted(const char *formats, struct bytes text, int64_t *out_us);
+/* NONE unless the format is "seconds", "millis", "micros" or "nanos". */
+enum time_unit times_unit_of_format(struct bytes format);
 
 /* Whether `why` says that the order of day and month is open, as in 01/02/2026. */
 bool times_is_ambiguous_order(const char *why);
@@ -30,6 +45,9 @@ bool times_has_offset(struct bytes text, int64_t *out_us);
 
 /* Days since 1970. A timestamp is a date if it is midnight in the zone that it is written in. */
 const char *times_read_date(struct bytes text, int64_t *out_days);
+
+/* The last step of that, for the result of times_read_local(). */
+const char *times_local_as_date(int64_t us, int64_t *out_days);
 
 /* As times_read_date(), but with the time of day: microseconds in the zone that it is written in. */
 const char *times_read_local(struct bytes text, int64_t *out_us);
@@ -45,6 +63,10 @@ struct iso_time {
 
 /* 2026-02-01 or 2026/2/1, a time of day with or without a zone, or both with a blank or T between: all that SQL's literals and first rules take. */
 bool times_read_iso(struct bytes text, struct iso_time *out);
+
+/* Whether the digits of a number spell a date, and perhaps a time of day. */
+struct numeral;
+bool times_spelled_by_digits(const struct numeral *n, int64_t *out_us);
 
 /* Any spelling of times_read_timestamp() but a number. Sets local_us, offset_s and has_zone. */
 const char *times_read_text(struct bytes text, struct iso_time *out);

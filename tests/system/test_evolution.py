@@ -126,7 +126,7 @@ def event(fields, op, **row):
 FIRST = [{"id": 1, "price": 10, "user": {"name": "a"}, "items": [{"n": 1}]}]
 LATER = [{"id": 2, "price": 10.5, "coupon": "SPRING", "user": {"name": "b", "city": "Oslo"}, "items": [{"n": 2, "sku": "x"}]},
          {"id": 3, "price": "free", "address": {"lines": ["1", "2"]}, "tags": []}, {"id": 4, "price": 11}]
-STORED = [*FIRST, {"id": 2, "price__double": 10.5, "coupon": "SPRING", "user": {"name": "b", "city": "Oslo"}, "items": [{"n": 2, "sku": "x"}]},
+STORED = [*FIRST, {"id": 2, "price": 10.5, "coupon": "SPRING", "user": {"name": "b", "city": "Oslo"}, "items": [{"n": 2, "sku": "x"}]},
           {"id": 3, "price__string": "free", "address": {"lines": ["1", "2"]}}, {"id": 4, "price": 11}]
 OLD_FIELDS = [{"field": "id", "type": "int32"}, decimal("total", 6, 2), {"field": "at", "type": "int64", "name": "io.debezium.time.MicroTimestamp"},
               {"field": "data", "type": "bytes"}]
@@ -139,7 +139,7 @@ DEBEZIUM = "--input-format", "debezium-json", "--unique-keys", "id"
 
 @pytest.mark.main
 def test_a_table_gains_columns_and_health_names_a_rejected_change(delivery):
-    delivery.start("directory", [{"id": 1, "price": 10}], "--unique-keys", "id", "--backup", "lake")
+    delivery.start("directory", [{"id": 1, "price": 10**16}], "--unique-keys", "id", "--backup", "lake")
     delivery.put()
     assert delivery.put({"id": 2, "price": 10.5, "coupon": "SPRING"}, {"id": "three"}) == 1
     assert delivery.types() == {"id": "long", "price": "long", "price__double": "double", "coupon": "string"}
@@ -155,7 +155,7 @@ def test_a_field_that_is_null_at_first_gets_the_type_of_its_first_value(delivery
     delivery.put()
     assert delivery.types() == {"id": "long"}
     assert delivery.put({"id": 2, "discount": 9}) == 0
-    assert delivery.types() == {"id": "long", "discount": "long"} and not delivery.findings()
+    assert delivery.types() == {"id": "long", "discount": "double"} and not delivery.findings()
 
 
 TYPED_SQL = """CREATE TABLE {0}_in (id INT, price DOUBLE, day STRING);
@@ -351,7 +351,7 @@ def test_files_keep_new_fields_and_wider_values(delivery, kind):
     files = list((delivery.rig.lake / delivery.name).rglob(f"*.{kind}"))
     rows = json.loads(subprocess.check_output([PYTHON, "-c", READ_FILES, *files]))
     assert by_id(rows) == [*STORED, {"id": 5, "weight": 1}, {"id": 6, "weight": 1.5}]
-    assert "price__double beside price" in delivery.finding("table_has_sibling")["what"] and len(delivery.findings()) == 1
+    assert "price__string beside price" in delivery.finding("table_has_sibling")["what"] and len(delivery.findings()) == 1
 
 
 @pytest.mark.parametrize("kind", ["parquet", "orc"])
@@ -375,7 +375,7 @@ def test_postgres_creates_a_table_and_widens_it(delivery, database):
     assert delivery.ctl("test").stdout.endswith("ok\n")
     database.ask(f"ALTER TABLE {delivery.name} ADD note text DEFAULT 'mine'; UPDATE {delivery.name} SET note = 'kept'")
     delivery.put({"id": 2, "price": 10.5, "n": "many", "x": 2**53 + 1, "day": "2026-02-01T10:00:00Z", "Coupon": "SPRING", "user": {"a": 1}})
-    assert types_in(database, delivery.name) == ("id bigint, price numeric, n bigint, x numeric, day timestamp with time zone, note text, "
+    assert types_in(database, delivery.name) == ("id bigint, price double precision, n double precision, x numeric, day timestamp with time zone, note text, "
                                                  "n__string text, coupon text, user jsonb")
     assert database.ask(f"SELECT price, n__string, x, day AT TIME ZONE 'UTC', note, coupon FROM {delivery.name} ORDER BY id").splitlines() == [
         "10||0.30000000000000004|2026-02-01 00:00:00|kept|", "10.5|many|9007199254740993|2026-02-01 10:00:00|mine|SPRING"]
@@ -385,14 +385,14 @@ def test_postgres_creates_a_table_and_widens_it(delivery, database):
 
 
 def test_postgres_goes_on_when_a_view_holds_a_type(delivery, database):
-    delivery.start("db", [{"id": 1, "price": 10, "day": "2026-02-01", "free": 1}], "--columns", "auto")
+    delivery.start("db", [{"id": 1, "price": 10**16, "day": "2026-02-01", "free": 10**16}], "--columns", "auto")
     delivery.put()
     database.ask(f"CREATE VIEW {delivery.name}_report AS SELECT price, day FROM {delivery.name}")
     delivery.put({"id": 2, "price": 10.5, "day": "2026-02-01T10:00:00Z", "free": 1.5})
     assert delivery.put({"id": 3, "price": 2**64 + 1}) == 0
     assert by_id(database.rows(f"SELECT id, price, price__double, price__decimal::text, (day__timestamp AT TIME ZONE 'UTC')::text AS at, free::text "
                                f"FROM {delivery.name}")) == [
-        {"id": 1, "price": 10, "free": "1"}, {"id": 2, "price__double": 10.5, "at": "2026-02-01 10:00:00", "free": "1.5"},
+        {"id": 1, "price": 10**16, "free": str(10**16)}, {"id": 2, "price__double": 10.5, "at": "2026-02-01 10:00:00", "free": "1.5"},
         {"id": 3, "price__decimal": str(2**64 + 1)}]
 
 
@@ -400,7 +400,7 @@ def test_postgres_goes_on_without_the_names_of_its_system_columns(delivery, data
     delivery.start("db", [{"id": 1, "xmin": 1}], "--columns", "auto")
     delivery.put()
     assert delivery.put({"id": 2, "XMax": 2, "ymax": 3}) == 0
-    assert types_in(database, delivery.name) == "id bigint, ymax bigint"
+    assert types_in(database, delivery.name) == "id bigint, ymax double precision"
     assert re.search("xmin|XMax", delivery.finding("table_lacks_columns")["what"])
 
 

@@ -302,7 +302,7 @@ def test_a_debezium_time_in_a_doubtful_unit_is_an_error(stream):
     stream.put_records(*(json.dumps(event("c", after={"id": i, "t": t})) for i, t in enumerate(times)))
     rows, said = stream.sql("""CREATE TABLE $s (id INT PRIMARY KEY NOT ENFORCED, t TIMESTAMP) WITH ('format' = 'debezium-json');
         SELECT id, EXTRACT(YEAR FROM t) FROM $s""")
-    assert rows == [(0, 2023), (1, 2023), (2, 1970), (3, 9999)] and "unit is unknown" in said
+    assert rows == [(0, 2023), (2, 1970), (3, 9999)] and "unit is unknown" in said and "are in milliseconds" in said
 
 
 @pytest.mark.parametrize("value", ["r.t", "r", "a[1]", "r.a", "m['k']"])

@@ -107,7 +107,7 @@ def test_an_iceberg_table_gets_typed_columns_and_its_key_from_the_record(rig):
     assert rig.counted(topic, 10) == (8, 2)
     types, (row,) = rig.iceberg(topic)
     assert types.pop("hs").startswith("list<struct<")
-    assert types == {"id": "string", "v": "long", "k": "binary", "trace": "string", "raw": "binary", "absent": "string",
+    assert types == {"id": "string", "v": "double", "k": "binary", "trace": "string", "raw": "binary", "absent": "string",
                      "sent": "timestamptz", "came": "timestamptz", "p": "int", "o": "long"}
     assert row.pop("came") > str(CREATED)
     assert row == {"id": "a", "v": 5, "k": "61", "trace": "last", "raw": "ff00", "absent": None, "sent": str(CREATED), "p": 1, "o": 4,

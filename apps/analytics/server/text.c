@@ -2,6 +2,7 @@
 
 #include "apps/analytics/definition/streams.h"
 #include "apps/analytics/server/run.h"
+#include "apps/registry/units.h"
 #include "base/crc32c.h"
 
 static uint32_t sum_of(const struct definition_body *body)
@@ -51,6 +52,10 @@ enum weir_status text_fetch(struct app_text *text, struct weir_client *client, c
                                                      (const char *)source.data)
                               .data;
     }
+    const struct units_store units = {.memory = {client, UNITS_OF_SQL, name, id, RUN_CALL_MS},
+                                      .source = ""};
+    text->arena.failed |=
+        text->plan->time_units && !units_use_cluster(text->plan->time_units, &units);
     text->version = version;
     text->sum = sum_of(&text->body);
     text->is_by_shard = text->body.by_shard || text->plan->order == ORDER_BY_SHARD;

@@ -177,8 +177,9 @@ struct sample {
     struct metadata_values values; /* of the present record */
     enum input_format format;
     uint8_t delimiter;
-    bool has_keys;       /* deletions are applied, so their marker is no column */
-    uint64_t unreadable; /* parts of records */
+    const struct spec *spec; /* whose keys hold no fractions; may be NULL */
+    bool has_keys;           /* deletions are applied, so their marker is no column */
+    uint64_t unreadable;     /* parts of records */
     struct weir_reader_options from;
     uint64_t wanted, records;
     uint64_t bytes, bytes_max; /* of rows; the last record may exceed it; 0: no limit */
@@ -424,6 +425,9 @@ static enum status infer_from_stream(const struct program *program, struct sampl
     struct infer_counts counts = infer_counts(sample->infer);
     counts.rejected += sample->unreadable;
     sample->counts = counts;
+    if (sample->spec != NULL) {
+        infer_mark_keys(sample->infer, sample->spec->unique_keys, sample->spec->partition_by);
+    }
     const struct evolve_sample taken = {.values = sample->infer,
                                         .adopted = sample->adopted,
                                         .schemas = buf_bytes(&sample->schemas),
@@ -493,6 +497,7 @@ enum status delivery_infer_columns(const struct program *program, struct spec *s
                             .registry_name = spec->registry,
                             .format = spec->input,
                             .delimiter = (uint8_t)spec->input_delimiter[0],
+                            .spec = spec,
                             .has_keys = spec->unique_keys[0] != '\0',
                             .from = {.confirm_tip = true, .deaggregate = true},
                             .wanted = AUTO_RECORDS,

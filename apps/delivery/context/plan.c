@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "apps/delivery/context/worker.h"
+#include "apps/registry/units.h"
 #include "base/cleanup.h"
 #include "base/json_tree.h"
 #include "base/minmax.h"
@@ -80,6 +81,7 @@ void plan_drop(struct plan *plan)
         patterns_release(&plan->patterns);
         filter_free(plan->filter);
         columns_release(&plan->columns);
+        time_units_drop(plan->spec.time_units);
         free(plan);
     }
 }
@@ -118,6 +120,22 @@ static bool open_registry(struct worker *worker, const struct weir_definition *f
     return plan->registry != NULL;
 }
 
+static enum status open_time_units(struct worker *worker, const struct weir_definition *from,
+                                   struct spec *spec, struct error *error)
+{
+    const struct units_store store = {.memory = {.client = worker->client,
+                                                 .kind = UNITS_OF_DELIVERY,
+                                                 .name = from->name,
+                                                 .owner = from->id,
+                                                 .timeout_ms = PLAN_CALL_MS},
+                                      .source = spec->source,
+                                      .may_precede_upgrade = true};
+    spec->time_units = time_units_new();
+    return spec->time_units != NULL && units_use_cluster(spec->time_units, &store)
+               ? STATUS_OK
+               : error_set(error, STATUS_NO_MEMORY, "out of memory");
+}
+
 static struct plan *plan_make(struct worker *worker, const struct weir_definition *from,
                               struct error *error)
 {
@@ -133,6 +151,7 @@ static struct plan *plan_make(struct worker *worker, const struct weir_definitio
     if (status == STATUS_OK) {
         status = zone_load(plan->spec.time_zone, &plan->zone, error);
     }
+    status = status == STATUS_OK ? open_time_units(worker, from, &plan->spec, error) : status;
     if (status == STATUS_OK && plan->spec.columns[0] != '\0') {
         status = spec_columns(&plan->spec, &plan->columns, error);
     }

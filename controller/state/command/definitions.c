@@ -322,17 +322,24 @@ static void delete_orders(struct db *db, const Weir__Definition *row)
     }
 }
 
-static void delete_history(struct db *db, const Weir__Definition *row)
+/* What the flow's workers have learned: see apps/registry/memory.h. */
+static void delete_memory(struct db *db, const Weir__Definition *row)
 {
-    const char *kind = strcmp(row->kind, SPEC_KIND) == 0 ? HISTORY_OF_DELIVERY
-                       : strcmp(row->kind, "sql") == 0   ? HISTORY_OF_SQL
-                                                         : NULL;
-    AUTO(free_row)
-    Weir__Definition *history = kind != NULL && command_has_reached(db, COMMAND_VERSION_9)
-                                    ? db_definition_find(db, kind, row->name)
-                                    : NULL;
-    if (history != NULL) {
-        db_definition_delete(db, history->id);
+    static const struct {
+        const char *flow, *memory;
+    } kinds[] = {{SPEC_KIND, HISTORY_OF_DELIVERY},
+                 {SPEC_KIND, UNITS_OF_DELIVERY},
+                 {"sql", HISTORY_OF_SQL},
+                 {"sql", UNITS_OF_SQL}};
+    for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
+        AUTO(free_row)
+        Weir__Definition *memory =
+            strcmp(row->kind, kinds[i].flow) == 0 && command_has_reached(db, COMMAND_VERSION_9)
+                ? db_definition_find(db, kinds[i].memory, row->name)
+                : NULL;
+        if (memory != NULL) {
+            db_definition_delete(db, memory->id);
+        }
     }
 }
 
@@ -346,7 +353,7 @@ static void delete_row(struct db *db, const Weir__DefinitionControl *in,
     } else if (change_leases(db, in, false, result)) {
         keep_tags(db, row, result);
         delete_orders(db, row);
-        delete_history(db, row);
+        delete_memory(db, row);
         db_definition_delete(db, row->id);
         answer(db, row, result);
     }

@@ -161,6 +161,7 @@ struct column_options spec_column_options(const struct spec *spec)
 {
     return (struct column_options){.members = spec->members,
                                    .time_formats = spec->time_formats,
+                                   .time_units = spec->time_units,
                                    .evolves = spec->infers_columns,
                                    .is_case_sensitive = spec->case_sensitive,
                                    .converts_dots = spec->convert_dots,

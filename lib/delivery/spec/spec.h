@@ -180,6 +180,7 @@ struct spec {
     uint64_t function_tries;        /* 0: for ever */
     uint64_t function_bytes;        /* of a call; 0: 1 MiB */
     char arn[SPEC_NAME_BYTES * 2];  /* as functions and endpoints know it; "": its name */
+    struct time_units *time_units;  /* not stored: a worker's plan sets and owns it */
     bool names_are_keys;            /* the prefix has the whole name but for its unique part */
     bool has_channel; /* a channel of the Kinesis interface has made it, and is kept beside this */
     bool

@@ -131,6 +131,13 @@ static bool convert(struct bytes json, struct type type, const struct scalar *s,
     if (json_peek(&reader) == '"' && json_read_string(&reader, &text.text) != STATUS_OK) {
         return false;
     }
+    if (s->e->rules >= SQL_RULES_9 && record_is_unix_time(type, text.text)) {
+        const char *why = record_read_time(&time_units_none, 0, type.kind, text.text,
+                                           json.data[0] == '"', arena, &out->integer);
+        if (!why || time_units_has_rejected(why)) {
+            return !why;
+        }
+    }
     if (*s->memory && !type_is_text(type) &&
         record_read_cell(type, text.text, json.data[0] == '"', arena, out)) {
         return true;

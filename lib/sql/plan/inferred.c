@@ -108,3 +108,26 @@ enum status input_infer_columns(struct planner *planner, struct statement *input
     take_found_format(planner->plan, input, &found);
     return STATUS_OK;
 }
+
+/* A column is known by its stream and its name, so it keeps its unit through updates of the text. */
+void input_give_time_units(struct planner *planner, struct plan_stream *stream, struct bytes source)
+{
+    struct plan *plan = planner->plan;
+    if (plan->rules >= SQL_RULES_9 && !plan->time_units) {
+        plan->time_units = time_units_new();
+        plan->arena.failed |= !plan->time_units;
+    }
+    uint64_t key = time_column_key(time_column_key(0, source), bytes_of_string(" "));
+    for (size_t i = 0; i < stream->count; i++) {
+        stream->columns[i].time_units = plan->time_units;
+        stream->columns[i].time_key = time_column_key(key, stream->columns[i].name);
+    }
+}
+
+void stream_leave_unread(struct plan_stream *stream)
+{
+    stream->any_case = true;
+    for (size_t i = 0; i < stream->count; i++) {
+        stream->columns[i].is_unused = !stream->columns[i].not_null;
+    }
+}

@@ -494,6 +494,12 @@ size_t *places_of(struct planner *planner, const struct plan_stream *stream,
 bool input_lacks_columns(const struct planner *planner, const struct statement *input);
 /* Adds them, and sets its format. Anything but OK and NOT_FOUND is an error of the plan. */
 enum status input_infer_columns(struct planner *planner, struct statement *input);
+/* Columns that were found in records, or declared in standard SQL, fail no record
+ * unless a query names them. */
+void stream_leave_unread(struct plan_stream *stream);
+/* Lets the records decide in which unit each column counts its times. */
+void input_give_time_units(struct planner *planner, struct plan_stream *stream,
+                           struct bytes source);
 /* Prepares the computed columns and the event time of the input that was added last. */
 void input_declare(struct planner *planner, const struct statement *input);
 bool relation_of_input(struct planner *planner, const struct plan_stream *stream,

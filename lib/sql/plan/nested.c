@@ -148,7 +148,10 @@ struct expression *nested_convert(struct planner *planner, struct expression *e,
         e && conversion ? expression_call(arena, to, run_scalar, &e, 1) : NULL;
     if (made) {
         *conversion = (struct nested_conversion){
-            .shapes = planner->script->shapes, .from = e->type, .to = to};
+            .shapes = planner->script->shapes,
+            .from = e->type,
+            .to = to,
+            .time_units = planner->plan->rules >= SQL_RULES_9 ? &time_units_none : NULL};
         made->scalar = scalar_nested_convert;
         made->memory = conversion;
         made->parameter = on_mismatch;

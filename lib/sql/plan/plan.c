@@ -48,6 +48,7 @@ static struct record_column *columns_of(struct planner *planner, const struct st
             .name = is_spelled ? d->spelling : d->name,
             .spelling = d->spelling,
             .takes_epoch = d->type.kind == TYPE_TIMESTAMP && !is_lenient,
+            .time_units = planner->plan->rules >= SQL_RULES_9 ? &time_units_none : NULL,
             .type = d->type,
             .reading = reading,
             .shapes = planner->script->shapes,
@@ -125,6 +126,7 @@ static void add_fields(struct planner *planner, struct plan_stream *stream, bool
                 .is_debezium_time =
                     is_debezium && (d->type.kind == TYPE_TIMESTAMP || type_is_nested(d->type)),
                 .nulls_misfits = row->nulls_misfits,
+                .time_units = row->time_units,
                 .reading = row->reading,
                 .shapes = row->shapes,
                 .row = row};
@@ -188,16 +190,6 @@ static struct plan_stream *add_stream(struct planner *planner, const struct stat
     return stream;
 }
 
-/* Columns that were found in records, or declared in standard SQL, fail no record
- * unless a query names them. */
-static void leave_unread(struct plan_stream *stream)
-{
-    stream->any_case = true;
-    for (size_t i = 0; i < stream->count; i++) {
-        stream->columns[i].is_unused = !stream->columns[i].not_null;
-    }
-}
-
 static struct record_reader *new_reader(struct planner *planner, const struct statement *s,
                                         const struct record_column *columns, size_t count)
 {
@@ -253,8 +245,9 @@ static void add_input(struct planner *planner, const struct statement *given, bo
     }
     plan->order = s->order;
     if (is_found || s->dialect == DIALECT_STANDARD) {
-        leave_unread(stream);
+        stream_leave_unread(stream);
     }
+    input_give_time_units(planner, stream, s->target);
     stream->any_case |= select_has_output(planner); /* as in the ad hoc query that it was */
     struct record_reader *reader = new_reader(planner, s, stream->columns, stream->count);
     plan->inputs[plan->input_count++] =
@@ -576,6 +569,7 @@ void plan_free(struct plan *plan)
         reference_release(plan->tables[i].rows);
     }
     zones_release(&plan->zones);
+    time_units_drop(plan->time_units);
     scratch_free(plan->flow.scratch);
     arena_release(&plan->arena);
     free(plan);

@@ -122,10 +122,11 @@ struct plan {
     /* Results of GROUP BY are due at multiples of this arrival time; the longest such. 0: none are. */
     int64_t tumble_ms;
     bool needs_sequence_numbers;
-    bool has_ttl;               /* some state expires */
-    bool has_unbounded;         /* or something that no window bounds */
-    struct loaded_zone *zones;  /* time zones that expressions use */
-    struct sql_errors warnings; /* of what runs, but is probably not meant; see plan_warn() */
+    bool has_ttl;                  /* some state expires */
+    bool has_unbounded;            /* or something that no window bounds */
+    struct time_units *time_units; /* of its inputs' columns; NULL under old rules */
+    struct loaded_zone *zones;     /* time zones that expressions use */
+    struct sql_errors warnings;    /* of what runs, but is probably not meant; see plan_warn() */
 };
 
 /* Whoever knows the streams of a cluster. */

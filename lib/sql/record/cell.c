@@ -1,9 +1,11 @@
 /* A scalar of a record as a cell. What it means is lib/record's decision; here it is fitted to SQL's
  * types, which round decimals, count milliseconds and have no NaN. */
+#include <stdio.h>
+
 #include "base/text.h"
 #include "lib/record/debezium.h"
+#include "lib/record/numeral.h"
 #include "lib/record/scalar.h"
-#include "lib/record/times.h"
 #include "lib/sql/record/internal.h"
 
 static bool read_base64(struct bytes text, struct arena *arena, union cell *out)
@@ -13,16 +15,31 @@ static bool read_base64(struct bytes text, struct arena *arena, union cell *out)
     return bytes && base64_decode(text, bytes, &out->text.size) == BASE64_OK;
 }
 
-static bool read_time(enum type_kind kind, struct bytes text, bool is_quoted, int64_t *out_ms)
+const char *record_read_time(struct time_units *units, uint64_t column, enum type_kind kind,
+                             struct bytes text, bool is_quoted, struct arena *arena,
+                             int64_t *out_ms)
 {
     int64_t us = 0;
-    if (kind == TYPE_TIME) {
-        return time_parse(kind, text, out_ms);
+    text = scalar_trimmed(text);
+    const char *why = time_units_read(units, column, text, is_quoted, kind == TYPE_DATE, &us);
+    if (time_units_has_failed(why)) {
+        arena->failed = true;
     }
-    const char *why = kind == TYPE_DATE ? times_read_local(text, &us)
-                                        : times_read_timestamp(text, is_quoted, &us);
     *out_ms = kind == TYPE_DATE ? times_floor(us, 1000 * MS_DAY) * MS_DAY : times_floor(us, 1000);
-    return !why && time_is_valid(*out_ms);
+    return why || time_is_valid(*out_ms) ? why : "it is out of range";
+}
+
+bool record_is_unix_time(struct type type, struct bytes text)
+{
+    return (type.kind == TYPE_TIMESTAMP || type.kind == TYPE_DATE) &&
+           numeral_read(scalar_trimmed(text), &(struct numeral){0});
+}
+
+static bool read_time(enum type_kind kind, struct bytes text, bool is_quoted, struct arena *arena,
+                      int64_t *out_ms)
+{
+    return kind == TYPE_TIME ? time_parse(kind, text, out_ms)
+                             : !record_read_time(NULL, 0, kind, text, is_quoted, arena, out_ms);
 }
 
 static bool read_number(struct type type, struct bytes text, union cell *out)
@@ -58,7 +75,7 @@ bool record_read_cell(struct type type, struct bytes text, bool is_quoted, struc
     }
     text = scalar_trimmed(text);
     return text.size > 0 &&
-           (type_is_time(type)     ? read_time(type.kind, text, is_quoted, &out->integer)
+           (type_is_time(type)     ? read_time(type.kind, text, is_quoted, arena, &out->integer)
             : type_is_number(type) ? read_number(type, text, out)
                                    : !scalar_read_boolean(text, &out->integer));
 }
@@ -81,13 +98,25 @@ static bool read_strictly(const struct record_column *column, struct bytes text,
                         out) == CONVERT_OK;
 }
 
+/* For a value that time_units_has_rejected(). */
+static bool reject_unit(const struct record_column *column, struct bytes value, const char *why,
+                        struct record_error *error)
+{
+    char advice[160];
+    (void)snprintf(advice, sizeof(advice), ": %s. Declare it BIGINT, and convert it", why);
+    coercion_with(column, value, advice, error);
+    return false;
+}
+
 bool cell_from_nested(const struct record_column *column, struct json_reader *json, union cell *out,
                       struct record_error *error)
 {
     const struct nested_conversion conversion = {.shapes = column->shapes,
                                                  .to = column->type,
                                                  .nulls_misfits = column->nulls_misfits,
-                                                 .has_debezium_times = column->is_debezium_time};
+                                                 .has_debezium_times = column->is_debezium_time,
+                                                 .time_units = column->time_units,
+                                                 .time_key = column->time_key};
     struct nested_mismatch mismatch;
     enum convert result = nested_read(&conversion, json, &out->text, &mismatch);
     if (result == CONVERT_INVALID && column->is_debezium_time &&
@@ -95,6 +124,10 @@ bool cell_from_nested(const struct record_column *column, struct json_reader *js
         struct record_column element = *column;
         element.type = mismatch.type;
         coercion_with(&element, mismatch.value, ": " DEBEZIUM_UNKNOWN_UNIT, error);
+    } else if (result == CONVERT_INVALID && time_units_has_rejected(mismatch.why)) {
+        struct record_column element = *column;
+        element.type = mismatch.type;
+        (void)reject_unit(&element, mismatch.value, mismatch.why, error);
     } else if (result != CONVERT_OK) {
         nested_coercion(column, result == CONVERT_INVALID ? &mismatch : NULL, error);
     }
@@ -113,6 +146,13 @@ bool cell_from_text(const struct record_column *column, struct bytes text, bool 
     if (column->is_debezium_time && !is_quoted && debezium_check_time(text)) {
         coercion_with(column, text, ": " DEBEZIUM_UNKNOWN_UNIT, error);
         return false;
+    }
+    if (column->time_units && column->reading != READING_STRICT &&
+        record_is_unix_time(column->type, text)) {
+        const char *why = record_read_time(column->time_units, column->time_key, column->type.kind,
+                                           text, is_quoted, arena, &out->integer);
+        return !why || (time_units_has_rejected(why) ? reject_unit(column, text, why, error)
+                                                     : coercion(column, text, error));
     }
     return (column->reading != READING_STANDARD &&
             read_strictly(column, text, is_quoted, arena, out)) ||

@@ -15,7 +15,8 @@ struct entry {
 
 struct rewriter {
     const struct nested_conversion *conversion;
-    bool is_instant; /* of the present element or field */
+    bool is_instant;   /* of the present element or field */
+    uint64_t time_key; /* ditto */
     struct json_reader *json;
     struct json out;
     struct buf entries; /* of the objects that are open */
@@ -65,6 +66,11 @@ static bool convert(const struct rewriter *w, struct type from, struct type to, 
         return false;
     }
     if (from.kind == TYPE_NULL || type_is_json(from)) {
+        if (w->conversion->time_units && record_is_unix_time(to, text)) {
+            w->mismatch->why = record_read_time(w->conversion->time_units, w->time_key, to.kind,
+                                                text, is_quoted, arena, &out->integer);
+            return !w->mismatch->why;
+        }
         return record_read_cell(to, text, is_quoted, arena, out);
     }
     return type_converts(from, to) && record_read_cell(from, text, is_quoted, arena, out) &&
@@ -295,7 +301,10 @@ static bool rewrite_field(struct rewriter *w, struct type from, struct slot slot
     struct entry entry = begin_member(w, slot.field->spelling);
     entry.key = name;
     w->is_instant = slot.field->is_instant;
+    const uint64_t outer = w->time_key;
+    w->time_key = time_column_key(time_column_key(outer, bytes_of(".", 1)), slot.field->spelling);
     bool is_read = rewrite_part(w, from, slot.field->type);
+    w->time_key = outer;
     *entry_at(w, slot.entry) = end_member(w, entry);
     return is_read;
 }
@@ -427,7 +436,10 @@ static bool pass_canonical(struct json_reader *json, const struct json_shape *sh
 enum convert nested_read(const struct nested_conversion *conversion, struct json_reader *json,
                          struct bytes *out, struct nested_mismatch *mismatch)
 {
-    struct rewriter w = {.conversion = conversion, .json = json, .mismatch = mismatch};
+    struct rewriter w = {.conversion = conversion,
+                         .time_key = conversion->time_key,
+                         .json = json,
+                         .mismatch = mismatch};
     const uint8_t *start = json->at;
     if (conversion->from.kind == TYPE_NULL &&
         pass_canonical(json, &conversion->shapes[conversion->to.precision])) {

@@ -12,6 +12,9 @@ struct nested_conversion {
     struct type to;          /* JSON without a declaration is taken as maps, arrays and scalars */
     bool has_debezium_times; /* a number for a TIMESTAMP must pass debezium_check_time() */
     bool nulls_misfits;      /* an element or a field that does not fit is null */
+    /* For time_units_read(). Each field has its own unit. */
+    struct time_units *time_units;
+    uint64_t time_key;
     /* For an output with its own format of timestamps; else NULL. */
     void (*write_time)(struct json *out, int64_t ms, bool is_instant);
 };
@@ -20,6 +23,7 @@ struct nested_conversion {
 struct nested_mismatch {
     struct bytes value;
     struct type type;
+    const char *why; /* of a number that is no time; else NULL */
 };
 
 /* The canonical text of the value at `json`, borrowed or in the reader's arena. After a failure the

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/json.h"
+#include "lib/record/time_units.h"
 #include "lib/serde/serde.h"
 #include "lib/sql/text/text.h"
 
@@ -32,8 +33,10 @@ struct record_column {
     bool is_key;       /* part of a PRIMARY KEY that the records must have */
     /* The ROW column of which it is the field `spelling`; NULL: it is none. */
     const struct record_column *row;
-    bool takes_epoch;            /* a TIMESTAMP may be a number: see times_read_epoch_ms() */
-    bool nulls_misfits;          /* as in its format */
+    bool takes_epoch;              /* a TIMESTAMP may be a number: see times_read_epoch_ms() */
+    bool nulls_misfits;            /* as in its format */
+    struct time_units *time_units; /* these two: for time_units_read() */
+    uint64_t time_key;
     bool is_debezium_time;       /* a number must pass debezium_check_time() */
     struct bytes spelling;       /* of the name, as it was typed; {NULL, 0}: the same */
     enum column_reading reading; /* the same for all columns of a reader */
@@ -144,6 +147,14 @@ void record_reader_require_key(struct record_reader *reader, struct bytes stream
 bool record_means_null(struct type type, struct bytes text);
 bool record_read_cell(struct type type, struct bytes text, bool is_quoted, struct arena *arena,
                       union cell *out);
+
+/* Whether it is a number for a TIMESTAMP or a DATE. */
+bool record_is_unix_time(struct type type, struct bytes text);
+/* Reads a TIMESTAMP or a DATE. Returns NULL, or why it does not fit. If the store of the units fails,
+ * so does the arena. */
+const char *record_read_time(struct time_units *units, uint64_t column, enum type_kind kind,
+                             struct bytes text, bool is_quoted, struct arena *arena,
+                             int64_t *out_ms);
 
 struct record_writer;
 struct record_writer *record_writer_new(struct arena *arena, const struct record_format *format,

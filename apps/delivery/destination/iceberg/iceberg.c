@@ -121,6 +121,7 @@ static enum status make_writer(const struct open_table *table, struct iceberg_wr
         .unique_keys = spec->unique_keys,
         .columns = {.members = spec->members,
                     .time_formats = spec->time_formats,
+                    .time_units = spec->time_units,
                     .evolves = schema_evolves(spec, &table->metadata),
                     .is_case_sensitive = spec->case_sensitive,
                     .converts_dots = spec->convert_dots,

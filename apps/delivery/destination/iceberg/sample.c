@@ -208,6 +208,9 @@ static enum status take_sample(struct sample *sample, const struct group *group,
                                         .has_keys = spec->unique_keys[0] != '\0',
                                         .has_deletions = spec->input == INPUT_DEBEZIUM &&
                                                          spec->function[0] == '\0'};
+    if (!sample->failed) {
+        infer_mark_keys(sample->infer, spec->unique_keys, spec->partition_by);
+    }
     if (sample->failed || follow_writers(sample, group, &e) != STATUS_OK ||
         evolution_take_sample(&e, &taken) != STATUS_OK) {
         return error_set(error, STATUS_NO_MEMORY, "out of memory");

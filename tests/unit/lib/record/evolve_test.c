@@ -91,7 +91,7 @@ TEST(new_members_become_columns_at_any_depth)
         "{'id':1,'note':'x','a b':{'y':[1.5]},'items':[{'n':1},{'at':'2026-02-01'}],'o':{'p':true}}",
         "id bigint, `a B` struct<'X':int,y:array<double>>, items array<struct<n:int,at:date>>, note string, o struct<p:boolean>");
     assert_evolves("m map<string,struct<a:int>>", "{'m':{'k':{'b':1}}}",
-                   "m map<string,struct<a:int,b:bigint>>");
+                   "m map<string,struct<a:int,b:double>>");
 }
 
 TEST(a_member_waits_for_a_value_that_shows_its_type)
@@ -99,7 +99,7 @@ TEST(a_member_waits_for_a_value_that_shows_its_type)
     assert_evolves("id bigint", "{'id':1,'a':null,'b':[],'c':{ }}", "");
     assert_evolves("id bigint", "{'id':1,'o':{'p':null,'q':{'r':[],'s':{}},'t':null}}", "");
     assert_evolves("id bigint", "{'o':{'p':null,'q':1},'l':[{'a':null,'b':true}]}",
-                   "id bigint, o struct<q:bigint>, l array<struct<b:boolean>>");
+                   "id bigint, o struct<q:double>, l array<struct<b:boolean>>");
 }
 
 static void assert_sampled(struct evolve_sample sample, const char *records, const char *expected)
@@ -118,10 +118,10 @@ TEST(a_new_table_waits_for_such_a_value_too)
 {
     const char *record = "{'id':1,'a':null,'day':null,'d':[],'o':{'p':null,'q':1}}";
     const struct evolve_sample evolving = {.unique_keys = "id", .partition_by = "bucket(2, Day)"};
-    assert_sampled(evolving, record, "id bigint, day string, o struct<q:bigint>");
+    assert_sampled(evolving, record, "id bigint, day string, o struct<q:double>");
     assert_sampled(evolving, "{'a':null}", "a string");
     assert_sampled((struct evolve_sample){0}, record,
-                   "id bigint, a string, day string, d array<string>, o struct<p:string,q:bigint>");
+                   "id bigint, a string, day string, d array<string>, o struct<p:string,q:double>");
 }
 
 TEST(a_value_that_outgrows_its_type_is_kept)
@@ -171,7 +171,7 @@ TEST(no_two_columns_of_a_table_have_one_path)
 {
     assert_int_equal(evolve_by(EVOLVE_TABLE, "a struct<b:int>, `c.d` int",
                                "{'a.b':1,'a.x':1,'c':{'d':1},'e':{'f':1},'e.f':1}",
-                               "a struct<b:int>, `c.d` int, `a.x` bigint, e struct<f:bigint>"),
+                               "a struct<b:int>, `c.d` int, `a.x` double, e struct<f:double>"),
                      3);
 }
 
@@ -285,7 +285,7 @@ TEST(what_is_no_row_adds_no_column)
 {
     assert_int_equal(evolve_by(EVOLVE_TABLE, "id bigint",
                                "{'new':1,'id':'\\ud800'}\n{'other':1,\n[1]",
-                               "id bigint, new bigint"),
+                               "id bigint, new double"),
                      2);
 }
 

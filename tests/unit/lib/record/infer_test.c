@@ -41,7 +41,7 @@ TEST(scalars_get_the_narrowest_type_that_takes_all_values)
     assert_inferred(
         "{'n':1,'x':1,'b':true,'day':'2026-02-01','at':'2026-02-01','zip':'01234','none':null}"
         "{'N':'','x':0.30000000000000004,'at':'2026-02-01T10:00Z','us':'01/02/2026'}",
-        "n bigint, x double, b boolean, day date, at timestamp, zip string, none string, "
+        "n double, x double, b boolean, day date, at timestamp, zip string, none string, "
         "us string");
     assert_inferred(
         "{'a':1,'b':18446744073709551615,'c':1.000000000000000001,'d':NaN,'e':1e3}{'a':'x'}",
@@ -52,7 +52,7 @@ TEST(nested_values_and_odd_names_are_written_as_columns_take_them)
 {
     assert_inferred(
         "{'a b':[{'x':1},{'y`':[[]]}],'o':{},'mixed':[1]}{'a b':[],'mixed':{'k':1}}",
-        "`a b` array<struct<x:bigint,`y```:array<array<string>>>>, o string, mixed string");
+        "`a b` array<struct<x:double,`y```:array<array<string>>>>, o string, mixed string");
 }
 
 TEST(an_object_with_very_many_names_is_a_map)
@@ -66,7 +66,7 @@ TEST(an_object_with_very_many_names_is_a_map)
 
 TEST(what_cannot_be_a_column_is_counted)
 {
-    struct infer_counts counts = assert_inferred("oops\n{'n':1,'':2}\n[1]\n{'n':", "n bigint");
+    struct infer_counts counts = assert_inferred("oops\n{'n':1,'':2}\n[1]\n{'n':", "n double");
     assert_int_equal(counts.objects, 1);
     assert_int_equal(counts.rejected, 3);
     assert_int_equal(counts.left_out, 1);
@@ -91,4 +91,13 @@ TEST(each_of_many_fields_is_found_again_in_any_order_and_case)
         size += (size_t)snprintf(text + size, sizeof(text) - size, "{'F%zu':1e3}", i);
     }
     assert_inferred(text, columns);
+}
+
+TEST(integers_hold_fractions_unless_they_are_keys_or_long)
+{
+    assert_inferred("{'paid':1,'bids':[1],'VALID':1,'long':1234567890123456,'ms':1769940000000}",
+                    "paid double, bids array<double>, VALID double, long bigint, ms double");
+    assert_inferred("{'id':1,'a_id':1,'item_ids':[1],'o':{'id':1,'n':1},'x_id':0.5}",
+                    "id bigint, a_id bigint, item_ids array<bigint>, o struct<id:bigint,n:double>, "
+                    "x_id double");
 }

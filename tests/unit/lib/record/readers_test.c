@@ -288,7 +288,7 @@ TEST(sql_and_deliveries_propose_the_same_kinds_of_column)
     assert_int_equal(infer_write(infer, &text), STATUS_OK);
     infer_free(infer);
     assert_string_equal(TEXT("%.*s", (int)text.size, (const char *)text.data),
-                        "t timestamp, x double, l array<struct<d:date,n:bigint>>");
+                        "t timestamp, x double, l array<struct<d:date,n:double>>");
     const char *input = discovered(record, arena);
     assert_non_null(strstr(input, "\"x\" DOUBLE"));
     assert_non_null(strstr(input, "ARRAY<ROW<\"d\" DATE, \"n\" NUMBER>>"));

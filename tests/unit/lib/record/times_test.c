@@ -160,7 +160,9 @@ TEST(a_definitions_formats_come_before_the_usual_spellings)
         int64_t us;
     } cases[] = {
         {"millis\n", "86400000", 24 * HOUR},
-        {"millis\n", "2026-02-01 10:00:00", TEN},
+        {"seconds\n", "253402300799", 253402300799000000},
+        {"micros\n", "-86400000000", -24 * HOUR},
+        {"nanos\n", "-1", -1},
         {"dd/MM/yyyy HH:mm\n", "01/02/2026 10:00", TEN},
         {"M/d/YYYY h:mm:ss a\n", "2/1/2026 12:00:00 AM", TEN - 10 * HOUR},
         {"M/d/YYYY h:mm:ss a\n", "2/1/2026 1:00:00 PM", TEN + 3 * HOUR},
@@ -172,12 +174,11 @@ TEST(a_definitions_formats_come_before_the_usual_spellings)
     int64_t us = 0;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         assert_null(time_format_check(cases[i].formats));
-        assert_null(
-            times_read_formatted(cases[i].formats, bytes_of_string(cases[i].text), true, &us));
+        assert_null(times_read_formatted(cases[i].formats, bytes_of_string(cases[i].text), &us));
         assert_int_equal(us, cases[i].us);
     }
-    assert_non_null(times_read_formatted("yyyy-dd-MM", bytes_of_string("2026-02-13"), true, &us));
-    assert_non_null(times_read_formatted("dd/MM/yyyy", bytes_of_string("01/02/26"), true, &us));
+    assert_non_null(times_read_formatted("yyyy-dd-MM", bytes_of_string("2026-02-13"), &us));
+    assert_non_null(times_read_formatted("dd/MM/yyyy", bytes_of_string("01/02/26"), &us));
 }
 
 TEST(a_format_that_leaves_a_time_open_is_rejected)
