@@ -189,6 +189,17 @@ def test_partitions_and_a_retry_keep_a_renamed_column(flow, stored):
     assert stored("parquet") == [{"id": 2, "zip": "x"}]
 
 
+def test_rows_of_many_partitions_with_ids_in_headers(flow, stored):
+    """So many columns leave room for 20 open files, and the other rows are read twice. The record with the key 0 is empty."""
+    more = " ".join(f"optional int32 c{number} = {number};" for number in range(3, 400))
+    first, second = (message(flow, f"message Order {{ int64 id = 1; optional string {name} = 2; {more} }}") for name in ("zip", "postcode"))
+    flow.put((None, b"", {"__value_schema_id": first}),
+             *((None, protobuf({1: number, 2: f"z{number}"}), {"__value_schema_id": second}) for number in range(1, 25)))
+    flow.deliver("directory", "--unique-keys", "id", "--partition-by", "id")
+    flow.counts(25)
+    assert stored("iceberg") == [{"id": 0}, *({"id": number, "zip": f"z{number}"} for number in range(1, 25))]
+
+
 def test_a_table_that_becomes_a_folder_gets_json(flow):
     flow.rig.ctl("target", "create", place := f"{flow.name}-place", "--postgres", "postgresql://nobody@127.0.0.1:1/none")
     flow.put(flow.registry.add(avro_record("Note", id="long")) + avro(1))

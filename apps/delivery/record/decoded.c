@@ -41,7 +41,7 @@ static enum status add_metadata(const struct metadata_columns *columns, const st
                                 struct error *error)
 {
     struct metadata_values values;
-    if (!origin_read(origin_of(group->origins, item), &values)) {
+    if (columns->count == 0 || !origin_read(origin_of(group->origins, item), &values)) {
         return buf_append(out, json.data, json.size);
     }
     values.arrival_ms = item->arrival_ms;
