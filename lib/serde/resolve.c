@@ -302,7 +302,7 @@ static const struct binding *open_event(struct serde_output *o, const struct res
                      op.kind == SERDE_STRING && op.bytes.size == 1;
     row->source_time = item_of(&source, r->source_time);
     row->is_deletion = is_letter && op.bytes.data[0] == 'd';
-    row->value = is_letter && memchr("crud", op.bytes.data[0], 4) != NULL
+    row->value = is_letter && op.bytes.data[0] != 0 && strchr("crud", op.bytes.data[0]) != NULL
                      ? item_of(&row->value, row->is_deletion ? r->before : r->after)
                      : (struct serde_value){0};
     return row->is_deletion ? &r->row_before : &r->row;

@@ -3,6 +3,7 @@
 #include "lib/serde/serde.h"
 
 #include "base/cleanup.h"
+#include "base/crc32c.h"
 #include "lib/record/columns.h"
 #include "lib/record/debezium.h"
 #include "lib/record/scan.h"
@@ -106,7 +107,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             STATUS_OK &&
         framing_read(input, &record)) {
         check_record(schema, &record);
-        check_resolved(schema, &record, size % 2 == 0);
+        const uint32_t choice = crc32c(0, data, size) % 32; /* resolving is costly */
+        if (choice < 2) {
+            check_resolved(schema, &record, choice == 0);
+        }
     }
     serde_free(schema);
     return 0;

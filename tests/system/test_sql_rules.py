@@ -5,6 +5,8 @@ import pytest
 from old_programs import programs_of
 
 from harness import Cluster, wait_for
+from harness.clients import client
+from harness.registry import Registry
 from harness.sql import expire_input, lines, output, rows_of
 
 STAYS = "CREATE TABLE f (k INT, arrive DATE, depart DATE, price INT, note STRING);"
@@ -162,3 +164,27 @@ def test_what_an_old_weirctl_stores_is_corrected_or_named(bin_dir):
         wait_for("health names the others", 60, lambda: problems(c).keys() == {"anti", "whole"})
         assert "this kind of join" in c.run("weirctl", "sql", "upgrade", "anti", check=False).stderr
         assert {describe(c, name)["state"] for name in queries} == {"RUNNING"}
+
+
+def test_an_application_of_1_3_goes_on_and_then_follows_renames(bin_dir):
+    """It also reads a column that no schema has, for which a new text is refused."""
+    with Cluster(programs_of("38eb943d6"), controllers=1, deliveries=1, analysts=1, archivists=0) as c, Registry() as registry:
+        registry.define(c)
+        old, new = (registry.add(f'syntax = "proto3"; message Order {{ int64 {name} = 1; }}', "PROTOBUF") for name in ("amount", "cents"))
+
+        def put(header, amount, total):
+            client(c, "kinesis").put_record(StreamName="orders", PartitionKey="k", Data=header + bytes([0, 8, amount]))
+            wait_for(f"the sum {total}", 30, lambda: c.run("weir", "get", "sums").stdout.endswith(f'{{"total":{total},"lacking":0}}\n'))
+
+        for name in ("orders", "sums"):
+            c.create(name, 1)
+        c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin="""
+            CREATE TABLE t (amount BIGINT, misspelt INT) WITH ('topic' = 'orders', 'format' = 'protobuf');
+            CREATE STREAM o WITH ('stream' = 'sums') AS SELECT SUM(amount) AS total, COUNT(misspelt) AS lacking FROM t;""")
+        put(old, 1, 1)
+        c.upgrade(bin_dir, finishes=False)
+        put(old, 2, 3)
+        c.finish_upgrade()
+        wait_for("its correction", 30, lambda: not (found := c.json("weirctl", "sql", "describe", "a")).get("old_rules") and found["state"] == "RUNNING")
+        put(new, 4, 7)
+        wait_for("the report", 30, lambda: '"misspelt" of "t" has no field' in c.json("weirctl", "sql", "describe", "a").get("trouble", ""))
