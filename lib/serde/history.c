@@ -69,9 +69,13 @@ static struct known_type *add_type(struct serde_history *h, struct bytes scope, 
     if (type != NULL) {
         return type;
     }
-    name = arena_format(&h->arena, "%.*s%s%.*s", (int)scope.size, (const char *)scope.data,
-                        scope.size > 0 ? "/" : "", (int)name.size, (const char *)name.data);
-    if (name.data != NULL && (type = arena_take(&h->arena, sizeof(*type))) != NULL) {
+    const size_t from = scope.size + (scope.size > 0);
+    uint8_t *text = arena_take(&h->arena, from + name.size + 1);
+    if (text != NULL && (type = arena_take(&h->arena, sizeof(*type))) != NULL) {
+        memcpy(text, scope.data, scope.size);
+        text[scope.size] = from > 0 ? '/' : 0;
+        memcpy(text + from, name.size > 0 ? name.data : scope.data, name.size);
+        name = bytes_of(text, from + name.size);
         *type = (struct known_type){.next = h->types,
                                     .name = name,
                                     .end = &type->fields,
@@ -185,10 +189,15 @@ static uint32_t tag_of(const struct known_type *known, const struct serde_field 
                : 0;
 }
 
-/* A package may be renamed, but two messages of one topic have nothing in common. */
+/* A package may be renamed, but two messages of one topic have nothing in common. JSON Schema has no names. */
+static struct bytes name_of_root(const struct known_version *version, const struct serde_type *root)
+{
+    return version->format == SERDE_JSON ? bytes_of_string("$") : serde_last_name(root->name);
+}
+
 struct known_type *known_root(const struct known_version *version, const struct serde_type *root)
 {
-    return find_type(version->history, version->scope, serde_last_name(root->name));
+    return find_type(version->history, version->scope, name_of_root(version, root));
 }
 
 struct known_type *known_branch(const struct known_version *version, const struct serde_type *type)
@@ -291,7 +300,7 @@ static void learn_type(struct learning *l, const struct serde_type *type, unsign
                                               : 0U;
     if (type->kind == KIND_RECORD && type->meaning == MEANS_ITSELF) {
         /* JSON Schema's objects have no names. */
-        struct bytes name = type->name.size > 0 ? type->name : field->name;
+        struct bytes name = l->version->format == SERDE_JSON ? field->name : type->name;
         struct known_type *known =
             !is_branch && field->type != NULL ? field->type : add_type(h, l->version->scope, name);
         facts.type = is_branch ? NULL : known;
@@ -369,11 +378,11 @@ bool known_learn(struct known_version *version, const struct framing *record,
         serde_history_pin(h);
     }
     if (root->kind == KIND_RECORD) {
-        plan_lesson(&l, root, add_type(h, version->scope, serde_last_name(root->name)));
+        plan_lesson(&l, root, add_type(h, version->scope, name_of_root(version, root)));
     } else {
         const uint64_t changes = h->changes;
         const struct known_type *types = h->types;
-        learn_type(&l, root, 0, &(struct known_field){.name = root->name}, true);
+        learn_type(&l, root, 0, &(struct known_field){.name = name_of_root(version, root)}, true);
         h->changes = h->types == types ? changes : h->changes; /* no field keeps those facts */
     }
     for (size_t i = 0; i < l.count && !h->arena.failed; i++) {

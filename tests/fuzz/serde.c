@@ -85,9 +85,13 @@ static void check_resolved(const struct serde_schema *schema, const struct frami
         struct json_reader reader = scan_of(buf_bytes(&json), NULL);
         CHECK(scan_value(&reader, NULL) && reader.at == reader.end);
     }
+    const uint64_t changes = history.changes;
+    status_ignore(serde_resolve(resolver, schema, record, &resolution, &error),
+                  "it was tried before");
     json.size = 0;
     CHECK(serde_history_write(&history, &json) == STATUS_OK);
     CHECK(serde_history_merge(&history, buf_bytes(&json)) == STATUS_OK);
+    CHECK(history.changes == changes);
     serde_resolver_free(resolver);
 }
 
@@ -107,7 +111,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             STATUS_OK &&
         framing_read(input, &record)) {
         check_record(schema, &record);
-        const uint32_t choice = crc32c(0, data, size) % 32; /* resolving is costly */
+        const uint32_t choice = crc32c(0, data, size) % 8; /* resolving is costly */
         if (choice < 2) {
             check_resolved(schema, &record, choice == 0);
         }

@@ -165,3 +165,18 @@ def test_a_renamed_field_of_a_key_still_deletes(sql, registry):
     formats = "'key.format' = 'avro-confluent', 'value.format' = 'avro-confluent'"
     table = flink(topic, "id BIGINT, v INT, PRIMARY KEY (id) NOT ENFORCED", formats, "upsert-kafka")
     assert sql.rows(table + "SELECT SUM(v) FROM t") == [(10,), (30,), (20,)]
+
+
+@pytest.mark.main
+def test_columns_are_compared_with_a_json_schema(sql, registry):
+    def version(name):
+        fields = {name: {"type": "integer"}, "parts": {"type": "array", "items": {"$ref": "#"}}}
+        return registry.add({"type": "object", "properties": fields}, "JSON")
+
+    old, new = version("amount"), version("cents")
+    topic = sql.topic(("k", old + b'{"amount":1}'), ("k", new + b'{"cents":2}'))
+    rows, notes = sql.query(flink(topic, "amount INT", "'format' = 'registry'") + "SELECT * FROM t")
+    assert rows == [(1,), (None,)] and "was removed" in notes
+    rows, notes = sql.query(flink(topic, "cents INT", "'format' = 'registry'") + "SELECT * FROM t")
+    assert rows == [(None,), (2,)] and "no field" not in notes
+    assert 'has the column "amuont"' in sql.refusal(flink(topic, "amuont INT", "'format' = 'registry'") + "SELECT * FROM t")
