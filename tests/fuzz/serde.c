@@ -85,7 +85,8 @@ static void check_resolved(const struct serde_schema *schema, const struct frami
         struct json_reader reader = scan_of(buf_bytes(&json), NULL);
         CHECK(scan_value(&reader, NULL) && reader.at == reader.end);
     }
-    const uint64_t changes = history.changes;
+    /* Readers resolve again until the history stays the same. */
+    const uint64_t changes = ++history.changes;
     status_ignore(serde_resolve(resolver, schema, record, &resolution, &error),
                   "it was tried before");
     json.size = 0;
