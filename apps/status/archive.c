@@ -4,6 +4,8 @@
 #include <stdio.h>
 
 #include "apps/status/rules.h"
+#include "client/admin/whole.h"
+#include "proto/schema/archive_rules.h"
 
 const char *archive_problem_name(enum weir_archive_problem_kind kind)
 {
@@ -152,6 +154,7 @@ void archive_write(const struct weir_archive *archive, struct json *json)
     json_string(json, "prefix", archive->prefix);
     json_number(json, "wanted_lag_ms", archive->wanted_lag_ms);
     json_number(json, "keep_ms", archive->keep_ms);
+    json_bool(json, "is_encrypted", archive_is_encrypted(whole_archive_status(archive)->settings));
     json_string(json, "line", line);
     (void)snprintf(line, sizeof(line), "%016" PRIx64, archive->living_line);
     json_string(json, "living_line", archive->living_line != 0 ? line : "");

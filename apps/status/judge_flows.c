@@ -496,6 +496,11 @@ static bool add_own_work(struct judge *judge, const Weir__Flow *flow)
         judge_add(judge, ABOUT(CODE(restart_would_fail), "cluster", flow->name), PROBLEM,
                   CORRECT_FILE, "worker %s runs, but it could not start again: %s", flow->name,
                   flow->error);
+    } else if (strcmp(flow->detail, FLOW_ROLE_CLEAR) == 0) {
+        judge_add(judge,
+                  ABOUT(CODE(archive_not_encrypted), "cluster", "", "weirctl archive status"),
+                  WARNING, "give all controllers the same cluster-key-file, and restart them", "%s",
+                  flow->error);
     } else if (strcmp(flow->detail, FLOW_ROLE_RESEAL) == 0 && flow->name[0] != '\0') {
         judge_add(
             judge, ABOUT(CODE(cluster_keys_differ), "controller", flow->name), WARNING,

@@ -35,6 +35,9 @@ static enum status check_set(struct controller *c, const Weir__ArchiveSettings *
     const Weir__ArchiveSettings *old = watch_settings(c->watch)->archive;
     in = in != NULL ? in : &none;
     old = old != NULL ? old : &none;
+    if (archive_keys_check(c, in, error) != STATUS_OK) {
+        return error->status;
+    }
     if ((names_other(in->target, old->target) || names_other(in->bucket, old->bucket) ||
          names_other(in->prefix, old->prefix)) &&
         has_restore_written(c)) {

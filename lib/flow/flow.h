@@ -28,6 +28,7 @@
 
 /* The `detail` of WORKER flows that stand for the cluster's own work. Their error is a sentence. */
 #define FLOW_ROLE_ESCROW   "escrow"   /* `name`: a broker */
+#define FLOW_ROLE_CLEAR    "clear"    /* none: the archive is not encrypted */
 #define FLOW_ROLE_RESHARD  "reshard"  /* a stream */
 #define FLOW_ROLE_RESTORE  "restore"  /* a stream that came back without its archive */
 #define FLOW_ROLE_RESTART  "restart"  /* a worker that could not start again */

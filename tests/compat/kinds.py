@@ -12,6 +12,7 @@ import pathlib
 import random
 
 from cluster import expect, wait_until
+from harness.archive_cipher import plaintext
 from harness.clients import ACCOUNT, assume_role, client, create_role, error_of, policy
 from harness.kafka_clients import Kafka
 from harness.retries import attempt
@@ -472,7 +473,7 @@ class ArchiveHoles(Archived):
         folder = self.fill(cluster, 3)
         cluster.local("term", "archivist-1")
         for path in [*folder.glob("*.piece"), *folder.glob("heads/*"), *pathlib.Path(cluster.dir, "cold").glob("**/packs/**/*")]:
-            if path.is_file() and (path.suffix == ".head" or self.lines[75].encode() in path.read_bytes()):
+            if path.is_file() and (path.suffix == ".head" or self.lines[75].encode() in plaintext(cluster, path, path.read_bytes())):
                 path.unlink()
         cluster.local("start", "archivist-1")
         wait_until(lambda: list(folder.glob("heads/*")) and [row["end"] - row["begin"] < 100 for row in self.problems(cluster)] == [True], 90,

@@ -203,13 +203,13 @@ def the_client_library_reads_across(world):
 # ---- what the store has ----
 
 def nothing_encrypted_is_in_clear(world):
-    """Also in packs. The streams that are not encrypted show that the search would find it."""
+    """For a worker, which can decrypt objects. Also in packs. The streams that are not encrypted show that the search would find it."""
     def holders(records):
         texts = [records.line(number)[-30:].encode() for number in range(0, records.count, 50)]
         return [name for name, body in bodies.items() if any(text in body for text in texts)]
 
     world.archive.wait("the newest records are in a pack", lambda: world.border.status()["lag_ms"] < (time.monotonic() - world.ready - 2) * 1000)
-    bodies = {name: world.store.read(name) or b"" for name in world.store.sizes(PREFIX)}
+    bodies = {name: world.archive.plaintext(name) for name in world.store.sizes(PREFIX)}
     expect(any("/packs/" in name for name in bodies), "there is no pack")
     expect(len(holders(world.plain["stranded"])) >= 3, "the search does not find records in clear")
     found = holders(world.border) + [name for name in world.border.objects() if MARKER.encode() in bodies.get(name, b"")]
@@ -278,7 +278,7 @@ def stops_at_the_damage(world, records):
 def middle_piece(world, records):
     """It is the only copy of its records."""
     for pack in (name for name in world.store.sizes(PREFIX) if "/packs/" in name):
-        body = world.store.read(pack) or b""
+        body = world.archive.plaintext(pack)
         if any(records.line(number).encode() in body for number in (1000, 1500, 1999)):
             with contextlib.suppress(FileNotFoundError):
                 world.store.delete(pack)

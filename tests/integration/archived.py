@@ -17,6 +17,7 @@ import re
 from cluster import Cluster, Failed, expect, wait_until
 from delivery import KEY, SECRET, Folder, start_store
 from harness.base import CommandFailed
+from harness import archive_cipher
 from harness.feeder import Feeder
 from harness.retries import is_tolerated
 from kinesis_api import Api
@@ -64,6 +65,10 @@ class Archive:
 
     def status(self):
         return self.cluster.json("weirctl", "archive", "status")
+
+    def plaintext(self, name):
+        """Of an object, by the cluster key. Empty if there is no such object."""
+        return archive_cipher.plaintext(self.cluster, name, self.store.read(name))
 
     def findings(self):
         """Of weirctl health: {code: finding}."""

@@ -78,9 +78,9 @@ CREATE OUTPUT FROM named TO STREAM 'minutes' FORMAT JSON;
 END
 echo 'ACME,Acme Incorporated' >companies.csv"""
 ON_SALES = "cat sales.sql typed >query.sql; weir sql query.sql --until-now"
-# The store has the record, and a state that was begun after it. Names begin with a time.
-UPLOADED = """pack=$(grep -l 'receipt 1' tmp/archive/*/*/packs/* | head -n 1); state=$(ls tmp/archive/*/*/state | tail -n 1)
-pack=${pack##*/}; test "${state%%-*}" -ge "${pack%%-*}"
+# The store has all that was put before the first look.
+UPLOADED = """test -s asked || date +%s%3N >asked; now=$(date +%s%3N); status=$(weirctl archive status --json)
+test "$(jq .state_bytes <<<"$status")" -gt 0 && test $((now - $(jq .lag_ms <<<"$status"))) -gt "$(cat asked)"
 """
 PYTHON = "python3 typed"
 

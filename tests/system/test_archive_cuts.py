@@ -134,7 +134,7 @@ def test_a_copy_that_takes_over_a_minute_is_saved_and_cuts_go_on(start, tmp_path
     archive.wait("a state is uploaded", lambda: names(archive, "state") != before)
     slow = names(archive, "state")[len(before)]
     assert time_of(slow) < now - 60 and not slow.endswith(".ahead")
-    assert archive.store.read(slow).startswith(ZSTD_MAGIC)
+    assert archive.plaintext(slow).startswith(ZSTD_MAGIC)
 
 
 def test_a_restore_needs_no_pack_that_was_joined(start):

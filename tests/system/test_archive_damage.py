@@ -12,6 +12,7 @@ import time
 import pytest
 from archive_restore import fetch_state, lose, restore, state_of, wait_restored, wait_safe
 from archived import PREFIX, archived, offset_of
+from harness.archive_cipher import flipped
 from harness.base import LOCAL
 
 STORE = os.environ.get("WEIR_TEST_STORE", "folder")
@@ -40,7 +41,7 @@ def with_pieces(archive, count, stream="s", **options):
 def holders(records, number, kind):
     """The objects of a kind that have this line."""
     store, line = records.archive.store, records.line(number).encode()
-    return [name for name in store.sizes(PREFIX) if kind in name and line in (store.read(name) or b"")]
+    return [name for name in store.sizes(PREFIX) if kind in name and line in records.archive.plaintext(name)]
 
 
 def delete(archive, kind):
@@ -52,7 +53,7 @@ def delete(archive, kind):
 def stored_lines(records, count):
     """Those of the first lines that some object has."""
     store = records.archive.store
-    bodies = b"".join(store.read(name) or b"" for name in store.sizes(PREFIX) if "/state/" not in name)
+    bodies = b"".join(records.archive.plaintext(name) for name in store.sizes(PREFIX) if "/state/" not in name)
     return {number for number in range(count) if records.line(number).encode() in bodies}
 
 
@@ -111,7 +112,7 @@ def test_a_restore_passes_a_missing_head_and_pack(start):
     for name in holders(records, 250, ""):
         archive.store.delete(name)
     for name in holders(records, 350, "/packs/"):
-        archive.store.write(name, b"\xff" + archive.store.read(name)[1:])
+        archive.store.write(name, flipped(archive.store.read(name), 0))
     lost = set(range(400)) - stored_lines(records, 400)
     fetch_state(archive)
     restore(archive)
@@ -130,7 +131,7 @@ def test_a_pack_stays_until_its_piece_was_read(start):
     records.wait_dropped()
     name, = holders(records, 350, ".piece")
     line = records.line(350).encode()
-    archive.store.write(name, archive.store.read(name).replace(line, b"[" + line[1:]))
+    archive.store.write(name, flipped(archive.store.read(name), archive.plaintext(name).index(line)))
     ctl(archive, "archive set --keep 4s")
     archive.wait("the packs go", lambda: not holders(records, 350, "/packs/"))
     records.check()
@@ -349,7 +350,7 @@ def test_an_undo_passes_withheld_packs_and_takes_them_back(start):
         one.put(100)
         wait_safe(archive)
     name, = holders(records, 199, "/packs/")
-    lines = {n for n in range(200) if records.line(n).encode() in archive.store.read(name)}
+    lines = {n for n in range(200) if records.line(n).encode() in archive.plaintext(name)}
     archive.way.rejects = lambda method, path, port: 403 if path.endswith(name) else None
     for stream in "s", "other":
         archive.cluster.run("weirctl", "stream", "delete", stream)

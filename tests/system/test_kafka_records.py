@@ -203,7 +203,7 @@ def test_a_missing_piece_is_an_error_until_it_is_given_up(archive, kafka):
     for n in range(3):
         assert topic.produce(record_batch([b"piece %d" % n] * 2)) == (0, 2 * n)
         topic.wait_dropped()
-    (middle,) = (name for name in Records(archive, topic.name).objects(".piece") if b"piece 1" in archive.store.read(name))
+    (middle,) = (name for name in Records(archive, topic.name).objects(".piece") if b"piece 1" in archive.plaintext(name))
     archive.cluster.local("term", "archivist-1")
     for name in middle, *(name for name in archive.store.sizes(PREFIX) if "/packs/" in name):
         archive.store.delete(name)

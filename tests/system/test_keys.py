@@ -461,7 +461,8 @@ def test_a_key_names_a_deleted_stream_that_can_come_back(own_cluster, tmp_path):
 @pytest.mark.cluster(controllers=1, archivists=1)
 def test_the_dry_run_of_an_older_state_names_streams_with_a_later_key(own_cluster, tmp_path):
     def fetch(*options):
-        result = own_cluster.run("weir-archivist", "fetch-state", "--folder", str(tmp_path), "--dry-run", "--json", *options, check=False)
+        result = own_cluster.run("weir-archivist", "fetch-state", "--folder", str(tmp_path), "--dry-run", "--json", *options,
+                                 "--cluster-key-file", f"{own_cluster.dir}/cluster-key", check=False)
         return json.loads(result.stdout or "{}")
 
     key = own_cluster.json("weirctl", "keyring", "create")["id"]

@@ -840,7 +840,7 @@ def test_a_state_follows_other_streams_while_plaintext_stops_one(archive):
     finally:
         load.kill()
     before = [ms for ms in cluster.run("weir", "get", "orders", "--format", r"%T\n").stdout.split() if int(ms) < state["time_ms"] - 1000]
-    packs = b"".join(archive.store.read(name) for name in archive.store.sizes(PREFIX) if "/packs/" in name)
+    packs = b"".join(archive.plaintext(name) for name in archive.store.sizes(PREFIX) if "/packs/" in name)
     assert before and packs.count(records.line(len(before) - 1).encode())
 
 
@@ -998,7 +998,8 @@ def test_an_older_state(archive):
     lose(cluster)()
 
     location, env = archive.location()
-    ours = {"--folder": location, "/srv/archive": (), "NAME": (name,), "state.bak": (state_of(archive),)}
+    ours = {"--folder": location, "/srv/archive": (), "NAME": (name,), "state.bak": (state_of(archive),),
+            "FILE": (f"{cluster.dir}/cluster-key",)}
     listed, counted, _ = (cluster.run(*(new for word in words for new in ours.get(word, (word,))), env=env).stdout
                           for words in page("An older state"))
     assert name in listed

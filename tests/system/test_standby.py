@@ -11,6 +11,7 @@ import time
 
 import pytest
 from console_client import Browser
+from harness.archive_cipher import altered, plaintext
 from harness.base import Failed, wait_until
 from harness.clients import Administrator
 from harness.cluster import Cluster
@@ -355,8 +356,9 @@ def test_both_sites_say_what_is_wrong_with_the_standby(sites):
 
     a.local("term", "archivist-1")
     newest = max(glob.glob(f"{sites.store}/*/*/*/state/*"))
-    state = subprocess.run(["zstd", "-dc", newest], check=True, capture_output=True).stdout
-    pathlib.Path(newest).write_bytes(re.sub(rb"software weir \d", b"software weir 9", state, count=1))
+    body = pathlib.Path(newest).read_bytes()
+    state = subprocess.run(["zstd", "-dc"], input=plaintext(a, newest, body), check=True, capture_output=True).stdout
+    pathlib.Path(newest).write_bytes(altered(a, newest, body, re.sub(rb"software weir \d", b"software weir 9", state, count=1)))
     assert "the primary 9." in expect("standby_too_old", b)
     expect("standby_behind", b)
     sites.wait(b, "the report has both", lambda: sites.status(b)["standby"]["is_behind"])

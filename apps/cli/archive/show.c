@@ -11,6 +11,7 @@
 #include "base/minmax.h"
 #include "base/stream_name.h"
 #include "client/admin/whole.h"
+#include "proto/schema/archive_rules.h"
 
 enum { PROBLEMS_SHOWN = 20, NAMES_COLUMNS = 100 };
 
@@ -210,6 +211,10 @@ static int print_status(const struct program *program, const struct weir_archive
     if (strcmp(site_role_name(whole_archive_status(archive)), "replaced") != 0) {
         print_risk(archive);
     }
+    (void)printf("objects   %s\n",
+                 archive_is_encrypted(whole_archive_status(archive)->settings)
+                     ? "encrypted"
+                     : "not encrypted: that needs a cluster key, and a finished upgrade");
     print_workers(archive);
     int code = print_streams(program, archive);
     print_holdings("not archived, so a restore would bring them back empty:",

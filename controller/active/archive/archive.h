@@ -86,6 +86,14 @@ static inline uint32_t archive_hours(const struct controller *c, const struct db
 bool archive_sync_take(struct controller *c, struct session_call *call,
                        const Weir__ArchiveSync *in);
 
+/* ---- archive_keys.c ---- */
+
+/* Before a SET. INVALID: a new archive could not be encrypted, and that is not allowed. */
+NODISCARD enum status archive_keys_check(const struct controller *c,
+                                         const Weir__ArchiveSettings *in, struct error *error);
+/* In a round of health: an existing archive of that kind. */
+void flows_sample_archive_keys(struct controller *c);
+
 /* ---- archive_recovery.c ---- */
 
 /* Checks a RECOVER_SHARD or an UNDO, and changes nothing. Errors are those of the command. */

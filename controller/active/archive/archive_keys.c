@@ -3,6 +3,7 @@
 #include "controller/active/archive/internal.h"
 #include "controller/active/duty.h"
 #include "controller/active/keys/keys.h"
+#include "controller/context/flows.h"
 #include "controller/state/secret/archive_key.h"
 #include "proto/schema/command_version.h"
 
@@ -32,6 +33,34 @@ static bool can_encrypt(const struct controller *c)
 {
     return c->options.secrets != NULL &&
            watch_settings(c->watch)->command_version >= COMMAND_VERSION_9;
+}
+
+static bool lacks_cluster_key(const struct controller *c)
+{
+    return watch_settings(c->watch)->command_version >= COMMAND_VERSION_9 &&
+           (c->options.secrets == NULL || sealing_closed(c) > 0);
+}
+
+enum status archive_keys_check(const struct controller *c, const Weir__ArchiveSettings *in,
+                               struct error *error)
+{
+    return archive_settings(c) == NULL && lacks_cluster_key(c) && !in->allows_clear
+               ? error_set(error, STATUS_INVALID,
+                           "the archive is encrypted under the cluster key: give all controllers "
+                           "the same cluster-key-file. Only if the store may read everything, pass "
+                           "--all --allow-clear")
+               : STATUS_OK;
+}
+
+void flows_sample_archive_keys(struct controller *c)
+{
+    const Weir__ArchiveSettings *archive = archive_settings(c);
+    if (archive != NULL && !archive_is_encrypted(archive) && !archive->allows_clear &&
+        lacks_cluster_key(c)) {
+        flows_add_failure(c, FLOW_ROLE_CLEAR, "", 0,
+                          "the store can read the archive's metadata, because the active "
+                          "controller lacks the cluster key");
+    }
 }
 
 /* ---- for workers ---- */
@@ -84,7 +113,7 @@ Weir__ArchiveKeys *archive_keys_tell(const struct controller *c, struct arena *a
 
 /* A key that our file cannot open means that it is the wrong file, unless the operator has given the
  * archive's objects up. */
-static void propose_key(struct controller *c, const struct cipher_key *first)
+static void propose_key(struct controller *c, const struct cipher_key *added)
 {
     const Weir__ArchiveSettings *archive = archive_settings(c);
     AUTO(free_pointer) uint32_t *lost = calloc(archive->n_keys + 1, sizeof(*lost));
@@ -101,30 +130,42 @@ static void propose_key(struct controller *c, const struct cipher_key *first)
         }
         secret_wipe(&opened, sizeof(opened));
     }
-    key.id = first->id;
+    key.id = added->id;
     key.value.data = sealed;
     db_archive_key_name(key.id, name);
     if (lost != NULL && (command.n_lost_keys == 0 || !archive->has_objects) &&
         secret_seal(c->options.secrets, PURPOSE_ARCHIVE_KEY, name,
-                    bytes_of(first->secret, sizeof(first->secret)), sealed,
+                    bytes_of(added->secret, sizeof(added->secret)), sealed,
                     &key.value.len) == STATUS_OK) {
         command_of_ours(c, &COMMAND(ARCHIVE, archive, &command), 1);
     }
+}
+
+/* The first key of our file that the archive lacks. A restored state may not know of keys that have
+ * encrypted objects since, so there the former ones count too. */
+static bool find_new_key(const struct controller *c, struct cipher_key *out)
+{
+    const Weir__ArchiveSettings *archive = archive_settings(c);
+    size_t count = archive->restored_ms != 0 ? SECRET_RING_MAX : 1;
+    for (size_t at = 0; at < count && secret_archive_key(c->options.secrets, at, out); at++) {
+        if (archive_find_key(archive, out->id) == NULL) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* A later key waits for all controllers, as resealing does: one without it could not go on. */
 static uint64_t keys_tick(struct controller *c)
 {
     const Weir__ArchiveSettings *archive = archive_settings(c);
-    struct cipher_key first = {0};
-    bool is_due = archive != NULL && can_encrypt(c) &&
-                  (!secret_archive_key(c->options.secrets, 0, &first) ||
-                   archive_find_key(archive, first.id) == NULL);
-    if (is_due && first.id != 0 && !db_is_to_be_renewed(c->db) &&
+    struct cipher_key key = {0};
+    bool is_due = archive != NULL && can_encrypt(c) && find_new_key(c, &key);
+    if (is_due && !db_is_to_be_renewed(c->db) &&
         (archive_is_encrypted(archive) ? reseal_is_agreed(c) : sealing_closed(c) == 0)) {
-        propose_key(c, &first);
+        propose_key(c, &key);
     }
-    secret_wipe(&first, sizeof(first));
+    secret_wipe(&key, sizeof(key));
     return is_due ? controller_now(c) + KEY_AGAIN_MS : 0;
 }
 

@@ -193,6 +193,7 @@ void flows_run_round(struct flows *all)
     flows_sample_seals(c);
     flows_sample_providers(c);
     flows_sample_reseal(c);
+    flows_sample_archive_keys(c);
     flows_sample_kafka_groups(all);
     flows_sample_losses(all);
     db_reads_end(c->db);

@@ -40,6 +40,7 @@ void archive_add_key(struct db *db, const Weir__ClusterSettings *settings,
     Weir__ClusterSettings changed = *settings;
     changed.archive = &next;
     db_settings_put(db, &changed);
-    db_event(db, DB_TOPIC_SETTING, "", "archive: new objects are encrypted under the %scluster key",
-             archive_is_encrypted(old) ? "new " : "");
+    db_event(db, DB_TOPIC_SETTING, "", "archive: %s",
+             archive_is_encrypted(old) ? "it has a key for another cluster key"
+                                       : "new objects are encrypted");
 }
