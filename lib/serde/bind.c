@@ -2,7 +2,10 @@
 
 #include "base/cleanup.h"
 #include "base/json.h"
+#include "base/text.h"
 #include "lib/record/names.h"
+#include "lib/record/scalar.h"
+#include "lib/record/scan.h"
 
 /* A column, and what is known of the field that it takes. */
 struct place {
@@ -139,6 +142,40 @@ static bool takes_as_branch(const struct binder *b, const struct serde_type *typ
 
 /* ---- rows ---- */
 
+/* A default has the spelling of the version that first had it. If the field has been both a string and
+ * bytes, the column may need the other one: "A7" or "X'4137'". */
+static struct bytes default_for(const struct binder *b, const struct known_field *known,
+                                const struct serde_column *column)
+{
+    while (column->kind == SERDE_COLUMN_ARRAY || column->kind == SERDE_COLUMN_MAP) {
+        column = column->children;
+    }
+    bool wants_bytes = column->kind == SERDE_COLUMN_BINARY;
+    if ((~known->kinds & (KNOWN_TEXT | KNOWN_BYTES)) != 0 ||
+        (!wants_bytes && column->kind != SERDE_COLUMN_TEXT)) {
+        return known->fallback;
+    }
+    AUTO(json_release) struct json out = {.compact = true};
+    for (struct json_reader in = scan_of(known->fallback, b->arena); in.at < in.end;) {
+        const uint8_t *from = in.at;
+        struct bytes text = {0}, bytes = {0};
+        bool is_value = *from == '"' && scan_text(&in, &text) == STATUS_OK && json_peek(&in) != ':';
+        bool is_hex = is_value && scalar_read_hex(text, b->arena, &bytes);
+        in.at += in.at == from;
+        out.needs_comma = false;
+        if (is_hex && !wants_bytes && utf8_is_valid(bytes)) {
+            json_text(&out, NULL, bytes);
+        } else if (is_value && !is_hex && wants_bytes) {
+            const struct serde_value value = {.kind = SERDE_BYTES, .type = &no_type, .bytes = text};
+            out.failed |= serde_value_json(&value, &out.out, &(struct error){0}) != STATUS_OK;
+        } else {
+            out.failed |= buf_append(&out.out, from, (size_t)(in.at - from)) != STATUS_OK;
+        }
+    }
+    b->arena->failed |= out.failed;
+    return arena_copy(b->arena, buf_bytes(&out.out));
+}
+
 static void bind_absent(struct binder *b, const struct serde_type *record, struct place row,
                         const struct serde_column *column, struct binding *out)
 {
@@ -152,7 +189,8 @@ static void bind_absent(struct binder *b, const struct serde_type *record, struc
     *out = (struct binding){.step = BIND_CONSTANT, .from = BIND_ITSELF, .shape = &no_type};
     out->constant.is_absent = known == NULL || known->fallback.size == 0;
     if (!out->constant.is_absent && !serde_is(known->fallback, "null")) {
-        out->constant = (struct serde_value){.kind = SERDE_DEFAULT, .bytes = known->fallback};
+        out->constant =
+            (struct serde_value){.kind = SERDE_DEFAULT, .bytes = default_for(b, known, column)};
     }
     bool is_dropped = known != NULL && known->first < b->version.rank;
     if (!is_expected && (known == NULL || is_dropped || known->fallback.size == 0)) {

@@ -160,7 +160,7 @@ class AvroVersions(Versions):
     def default(self, kind):
         if kind.item:
             items = [] if kind.item.kind in ("record", "union") else [self.default(kind.item)]
-            return items if kind.kind == "array" else {"k": item for item in items}
+            return items if kind.kind == "array" else dict(zip("k", items))
         return (kind.parts[0] if kind.kind == "enum" else self.rng.randint(0, 10**12) if kind.kind == "time" else
                 "D9" if kind.kind in ("string", "bytes") else self.scalar(kind.kind))
 

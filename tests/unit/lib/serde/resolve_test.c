@@ -187,6 +187,19 @@ RESOLVE_TEST(an_older_record_gets_defaults_and_a_dropped_field_is_a_gap)
     assert_non_null(strstr(row_of(3, "02"), "`n`:1} note: dropped day: dropped ship: dropped"));
 }
 
+RESOLVE_TEST(a_default_follows_a_promotion_between_text_and_bytes)
+{
+    COLUMNS(COLUMN("a", BINARY), COLUMN("b", TEXT));
+    avro(1, "");
+    avro(2,
+         "{`name`:`a`,`type`:`string`,`default`:`A7`},{`name`:`b`,`type`:`bytes`,`default`:`B8`}");
+    avro(3,
+         "{`name`:`a`,`type`:`bytes`,`default`:`A7`},{`name`:`b`,`type`:`string`,`default`:`B8`}");
+    (void)row_of(2, "00 00");
+    (void)row_of(3, "00 00");
+    assert_string_equal(row_of(1, ""), "{`a`:`X'4137'`,`b`:`B8`}");
+}
+
 #define CARD "{`type`:`record`,`name`:`Card`,`fields`:[{`name`:`last4`,`type`:`int`}]}"
 #define BANK "{`type`:`record`,`name`:`Bank`,`fields`:[{`name`:`iban`,`type`:`int`}]}"
 
