@@ -12,7 +12,7 @@ import time
 import pytest
 from archive_restore import fetch_state, lose, restore, state_of, wait_restored, wait_safe
 from archived import PREFIX, archived, offset_of
-from harness.archive_cipher import flipped
+from harness.archive_cipher import altered, flipped
 from harness.base import LOCAL
 
 STORE = os.environ.get("WEIR_TEST_STORE", "folder")
@@ -112,7 +112,7 @@ def test_a_restore_passes_a_missing_head_and_pack(start):
     for name in holders(records, 250, ""):
         archive.store.delete(name)
     for name in holders(records, 350, "/packs/"):
-        archive.store.write(name, flipped(archive.store.read(name), 0))
+        archive.store.write(name, altered(archive.cluster, name, archive.store.read(name), b"\xff" + archive.plaintext(name)[1:]))
     lost = set(range(400)) - stored_lines(records, 400)
     fetch_state(archive)
     restore(archive)

@@ -95,6 +95,7 @@ static enum status set(struct rig *rig, const char *target)
     settings.target = (char *)(uintptr_t)target;
     control.action = WEIR__ARCHIVE_CONTROL__ACTION__SET;
     control.settings = &settings;
+    settings.allows_clear = true; /* the rig has no cluster key */
     return rig_call(rig, RPC_ARCHIVE_CONTROL, &control.base);
 }
 
