@@ -141,6 +141,9 @@ def test_an_archive_of_the_last_release_is_encrypted_from_the_end_of_the_upgrade
     wait_safe(archive)
     earlier = in_clear(archive)
     fill(records)
+    cluster.local("restart", "archivist-1", "--bin", os.path.abspath(programs_of(releases()[-1])))
+    archive.wait("the earlier worker is refused", lambda: "would upload plaintext" in cluster.log("archivist-1"))
+    cluster.local("restart", "archivist-1", "--bin", os.path.abspath(bin_dir))
     assert in_clear(archive) <= earlier
     records.check()
     lose(cluster)()

@@ -181,6 +181,13 @@ bool archive_sync_take(struct controller *c, struct session_call *call, const We
                             ARCHIVE_WORKER_BYTES - 1);
         return false;
     }
+    if (archive_is_encrypted(archive_settings(c)) && call->session != NULL &&
+        strncmp(session_software(call->session), "weir 1.", strlen("weir 1.")) == 0) {
+        session_reply_error(call, STATUS_UNSUPPORTED, NULL,
+                            "the archive is encrypted, and this worker would upload plaintext: "
+                            "upgrade it to release 2.0");
+        return false;
+    }
     forget_gone(c);
     struct archive_worker *worker = worker_named(archive_of(c), in->worker);
     if (worker == NULL) {
