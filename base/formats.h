@@ -72,6 +72,8 @@ enum format_role {
     X(BACKUP, "backup", 1, 1, FORMAT_OF_CONTROLLERS)                                               \
     /* Secrets under the cluster key (controller/state/secret/secret.h). */                        \
     X(SEALED, "sealed", 1, 1, FORMAT_OF_CONTROLLERS)                                               \
+    /* What is under the recovery key (lib/archive_file/recovery_key.h). */                        \
+    X(RECOVERY, "recovery", 1, 1, FORMAT_OF_CONTROLLERS)                                           \
     /* What KMS's Encrypt returns (controller/gateway/kms/use.c). */                               \
     X(CIPHERTEXT, "ciphertext", 1, 1, FORMAT_OF_CONTROLLERS)                                       \
     /* proto/schema/escrow.proto. A page has the version needed to read it: 1. */                  \

@@ -24,7 +24,7 @@ weir_library(client_program
             cluster/balance.c cluster/bundle.c cluster/certificates.c cluster/replace_ca.c cluster/controllers.c cluster/events.c
             cluster/disks.c cluster/figures.c cluster/limits.c cluster/moves.c cluster/skip_damage.c cluster/teams.c
             cluster/operate.c cluster/processes.c cluster/top.c cluster/top_json.c cluster/upgrade_check.c cluster/way_back.c
-            archive/change.c archive/recover.c archive/show.c archive/skip.c site/lost.c site/lost_topics.c site/drill.c site/start.c site/status.c site/switch.c console/console.c health/health.c health/acknowledge.c
+            archive/change.c archive/recovery_key.c archive/recover.c archive/show.c archive/skip.c site/lost.c site/lost_topics.c site/drill.c site/start.c site/status.c site/switch.c console/console.c health/health.c health/acknowledge.c
             login/browser.c login/device.c login/exchange.c login/https.c login/provider.c login/saved.c profile/file.c iam/login.c
             iam/certificate.c iam/endpoint.c iam/iam.c iam/iam_account.c iam/iam_audit.c iam/iam_import.c iam/iam_test.c iam/iam_words.c
             iam/audit_events.c iam/iam_providers.c iam/iam_review.c iam/keyring.c iam/keys.c iam/team_policy.c
@@ -38,7 +38,7 @@ weir_library(client_program
             delivery/delivery.c delivery/delivery_schema.c delivery/delivery_show.c delivery/delivery_target.c
             delivery/delivery_invoke.c delivery/delivery_tools.c delivery/delivery_update.c delivery/target_options.c topic/topic.c
             topic/bulk.c topic/call.c topic/manage.c topic/publish.c cluster/space.c
-    LINK access archive aws oidc ${CMAKE_DL_LIBS} lib_kafka_topic status cli_dev iam iam_rights client_cli client_multilang client_upgrade weir_client
+    LINK access archive archive_recovery_key aws oidc ${CMAKE_DL_LIBS} lib_kafka_topic status cli_dev iam iam_rights client_cli client_multilang client_upgrade weir_client
          analytics_live analytics_definition analytics_configuration analytics_prepare analytics_stated analytics_tables delivery_spec record_details record_search registry rejected topics usage_prices)
 # No file of a command can print users' text raw by leaving out a header.
 foreach(target IN ITEMS client_cli cli_dev client_program)

@@ -200,6 +200,20 @@ void judge_site(struct judge *judge, const Weir__ArchiveStatus *status)
             "the archive's object %s says that this cluster is replaced, but no cluster key here confirms it",
             status->doubtful_claim);
     }
+    if (status->settings != NULL && status->lack == WEIR__ARCHIVE_STATUS__LACK__RECOVERY_KEY) {
+        judge_add(
+            judge,
+            ABOUT(CODE(archive_without_recovery_key), "cluster", "", "weirctl archive status"),
+            WARNING,
+            "weirctl archive key create recovery.key; then weirctl archive set --recovery-key recovery.key",
+            "the archive has no recovery key, so it cannot be restored if the cluster key is lost with the site");
+    } else if (status->lack == WEIR__ARCHIVE_STATUS__LACK__PRESENT_CA) {
+        judge_add(
+            judge, ABOUT(CODE(archive_has_former_ca), "cluster", "", "weirctl archive status"),
+            WARNING,
+            "weirctl archive set --ca-dir DIR, with the directory of the present CA; or --no-ca",
+            "a restore from the archive would bring back a CA that this cluster no longer trusts");
+    }
     site_holdings_text(status->is_loss_open ? status->emptied : NULL, text);
     if (text[0] != '\0') {
         judge_add(

@@ -36,22 +36,36 @@ enum weir_status weir_archive_control(struct weir_client *client,
                                       const struct weir_archive_change *change, uint32_t timeout_ms,
                                       struct weir_error *error)
 {
-    return admin_archive_control(client, change, 0, timeout_ms, error);
+    return admin_archive_control(client, change, NULL, timeout_ms, error);
+}
+
+enum weir_status weir_archive_set(struct weir_client *client,
+                                  const struct weir_archive_change *change,
+                                  const char *recovery_key, uint32_t timeout_ms,
+                                  struct weir_error *error)
+{
+    Weir__ArchiveSettings more = WEIR__ARCHIVE_SETTINGS__INIT;
+    more.recovery_key = admin_text(recovery_key);
+    if (strncmp(more.recovery_key, RECOVERY_PUBLIC_PREFIX, strlen(RECOVERY_PUBLIC_PREFIX)) != 0) {
+        return handle_error(error, STATUS_INVALID,
+                            "a recovery key's public half begins with " RECOVERY_PUBLIC_PREFIX);
+    }
+    return admin_archive_control(client, change, &more, timeout_ms, error);
 }
 
 enum weir_status admin_archive_control(struct weir_client *client,
                                        const struct weir_archive_change *change,
-                                       uint64_t max_behind_ms, uint32_t timeout_ms,
+                                       const Weir__ArchiveSettings *more, uint32_t timeout_ms,
                                        struct weir_error *error)
 {
     if (change->action < WEIR_ARCHIVE_SET || change->action > WEIR_ARCHIVE_SET_NOT_ALL) {
         return handle_error(error, STATUS_INVALID, "unknown action %d", (int)change->action);
     }
     Weir__ArchiveSettings settings = WEIR__ARCHIVE_SETTINGS__INIT;
+    settings = more != NULL ? *more : settings;
     settings.target = admin_text(change->target);
     settings.bucket = admin_text(change->bucket);
     settings.prefix = admin_text(change->prefix);
-    settings.max_behind_ms = max_behind_ms;
     settings.lag_ms = change->lag_ms;
     settings.keep_ms = change->keep_ms;
     settings.covers_all = change->action == WEIR_ARCHIVE_SET_ALL;

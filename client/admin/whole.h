@@ -18,10 +18,11 @@ static inline const Weir__ArchiveStatus *whole_archive_status(const struct weir_
     return ((const struct whole_archive *)archive)->status;
 }
 
-/* weir_archive_control() that can also set ArchiveSettings.max_behind_ms. */
+/* weir_archive_control() for which a SET also has the settings of `more`, which may be NULL. */
 WEIR_NODISCARD enum weir_status admin_archive_control(struct weir_client *client,
                                                       const struct weir_archive_change *change,
-                                                      uint64_t max_behind_ms, uint32_t timeout_ms,
+                                                      const Weir__ArchiveSettings *more,
+                                                      uint32_t timeout_ms,
                                                       struct weir_error *error);
 
 /* Around weir_cluster.brokers, so that a copy of the struct has it too. */

@@ -13,7 +13,7 @@ weir_library(controller_active
             queues/ledgers.c queues/queue_feed.c queues/queue_upkeep.c queues/space.c queues/surveys.c queues/topic_archives.c
             queues/topic_space.c
             archive/archive.c archive/archive_change.c archive/archive_cover.c archive/archive_disks.c archive/archive_recovery.c
-            archive/archive_keys.c archive/archive_safe.c archive/archive_status.c archive/archive_sync.c archive/escrow_feed.c archive/escrow_page.c
+            archive/archive_keys.c archive/archive_recovery_key.c archive/archive_safe.c archive/archive_status.c archive/archive_sync.c archive/escrow_feed.c archive/escrow_page.c
             archive/escrow_return.c
             site/archive_calls.c site/site.c site/site_claims.c site/site_holdings.c site/site_lost.c site/site_switch.c site/standby.c
             site/standby_control.c site/standby_reports.c
@@ -24,5 +24,5 @@ weir_library(controller_active
             health/flows.c health/flows_archive.c health/flows_counts.c health/flows_definitions.c health/flows_keys.c health/flows_losses.c
             health/flows_queues.c health/flows_readers.c health/flows_topics.c health/rejected.c health/sizes_warnings.c
             upgrade/breaks.c upgrade/rights_breaks.c upgrade/versions.c
-    LINK lib_kafka_topic oidc_fetch identity lib_team risk flow delivery_spec archive delivery_spec controller_context controller_core_balance controller_core_election controller_core controller_core_coordinator controller_core_lag controller_core_lease controller_core_moves
+    LINK lib_kafka_topic oidc_fetch identity lib_team risk flow delivery_spec archive archive_recovery_key controller_context controller_core_balance controller_core_election controller_core controller_core_coordinator controller_core_lag controller_core_lease controller_core_moves
          controller_state controller_core_scaling controller_core_site controller_state_secret iam_rights usage dynamodb proto_wire proto_net proto_route proto_schema base)

@@ -45,8 +45,10 @@ static enum status check_set(struct controller *c, const Weir__ArchiveSettings *
             error, STATUS_IN_USE,
             "the archive's target, bucket and prefix cannot change after a restore has written there");
     }
-    return archive_check_target(c, in->target[0] != '\0' ? in->target : old->target,
-                                in->bucket[0] != '\0' ? in->bucket : old->bucket, error);
+    enum status status =
+        archive_check_target(c, in->target[0] != '\0' ? in->target : old->target,
+                             in->bucket[0] != '\0' ? in->bucket : old->bucket, error);
+    return status == STATUS_OK ? archive_recovery_key_check(c, in, error) : status;
 }
 
 static void answer(struct controller *c, struct session_call *call, struct bytes body)

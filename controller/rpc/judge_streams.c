@@ -231,7 +231,11 @@ static bool allows_setting(struct judgment *j, const Weir__ArchiveSettings *in)
     const struct access_resource target = {.kind = ARN_TARGET,
                                            .name = named == NULL ? "" : named->target};
     return judge_rule(j, ACCESS_weir_SetArchive, access_cluster) &&
-           judge_resource(j, ACCESS_TARGET, target);
+           judge_resource(j, ACCESS_TARGET, target) &&
+           (in == NULL || in->recovery_key[0] == '\0' ||
+            judge_reject(
+                j, STATUS_DENIED,
+                "only an administrator's certificate may set a recovery key: its holder gets the cluster key"));
 }
 
 /* The name "*" stands for the streams that do not exist yet. */

@@ -112,7 +112,9 @@ static enum status write_headers(struct request *r)
     uint8_t digest[MD5_BYTES] = {0};
     char md5[25] = "";
     struct bytes body = r->object.body;
-    if (r->md5 == NULL && body.size > 0 &&
+    /* A bucket with Object Lock demands it also of an empty object. */
+    bool has_md5 = body.size > 0 || strcmp(r->method, "PUT") == 0;
+    if (r->md5 == NULL && has_md5 &&
         EVP_Digest(body.data, body.size, digest, NULL, EVP_md5(), NULL) != 1) {
         return STATUS_NO_MEMORY;
     }
@@ -125,7 +127,7 @@ static enum status write_headers(struct request *r)
                                    .query = r->query,
                                    .range = r->object.range,
                                    .storage_class = r->object.storage_class,
-                                   .md5 = body.size > 0 ? md5 : NULL};
+                                   .md5 = has_md5 ? md5 : NULL};
     bool has_body = strcmp(r->method, "PUT") == 0 || strcmp(r->method, "POST") == 0;
     if (has_body && strstr(r->query, "uploadId=") == NULL) { /* a part must not repeat it */
         target_choose_sse(r->target, r->object.kms_key, &place.sse, &place.kms_key);

@@ -29,6 +29,8 @@ static inline const Weir__ArchiveKey *archive_find_key(const Weir__ArchiveSettin
     }
     return NULL;
 }
+/* A100: a recovery key's public half is this, 64 hexadecimal digits, and 8 more that detect a typing error. */
+#define RECOVERY_PUBLIC_PREFIX "weir-public-"
 
 /* A50: the stream is not archived, and `archive set --all` asks for it. */
 static inline bool archive_would_cover(const Weir__ArchiveSettings *archive,

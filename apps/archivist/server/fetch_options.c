@@ -7,6 +7,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include <curl/curl.h>
+
 #include "base/cleanup.h"
 #include "lib/objects/credentials.h"
 
@@ -20,7 +22,8 @@ static enum status read_ca(const char *path, struct target *target, struct error
                : STATUS_OK;
 }
 
-enum status fetch_make_target(const struct fetch_options *o, struct target *t, struct error *error)
+static enum status fetch_make_target(const struct fetch_options *o, struct target *t,
+                                     struct error *error)
 {
     if ((o->s3[0] == '\0') == (o->folder[0] == '\0')) {
         return error_set(error, STATUS_INVALID, "name the store with either --s3 or --folder");
@@ -68,4 +71,29 @@ enum status fetch_check_options(const struct fetch_options *o, struct error *err
     return o->list || o->dry_run || o->out[0] != '\0'
                ? STATUS_OK
                : error_set(error, STATUS_INVALID, "--out is required: the file to write");
+}
+
+enum status fetch_open_store(const struct fetch_options *o, struct archive_location *location,
+                             struct target *target, struct objects **out, struct error *error)
+{
+    static const atomic_bool never;
+    static struct guard guard;
+    enum status status = proxy_check(o->proxy, o->proxy_hosts, error);
+    /* The address is the operator's own, so it may be on this machine. */
+    status = status == STATUS_OK ? guard_parse("127.0.0.0/8,::1", &guard, error) : status;
+    if (status == STATUS_OK) {
+        status = archive_location_read(o->bucket[0] != '\0' ? o->bucket : NULL,
+                                       o->prefix[0] != '\0' ? o->prefix : NULL, location, error);
+    }
+    status = status == STATUS_OK ? fetch_make_target(o, target, error) : status;
+    if (status != STATUS_OK) {
+        return status;
+    }
+    if (curl_global_init(CURL_GLOBAL_DEFAULT) != 0 ||
+        (*out = objects_new(&guard, &never)) == NULL) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    proxy_configure(o->proxy, o->proxy_hosts);
+    objects_wait_if_throttled(*out, true);
+    return STATUS_OK;
 }

@@ -1,11 +1,9 @@
-/* weir-archivist fetch-state: the first step of a restore. It finds a whole copy of the
+/* weir-archivist fetch-state: a step of a restore. It finds a whole copy of the
  * controllers' state in a store, and needs nothing of the lost cluster. */
 #include <inttypes.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-#include <curl/curl.h>
 
 #include "apps/archivist/server/fetch_files.h"
 #include "apps/archivist/server/fetch_options.h"
@@ -18,41 +16,23 @@
 #include "lib/archive/location.h"
 #include "lib/archive_file/state_bundle.h"
 #include "lib/archive_file/state_file.h"
-#include "lib/objects/proxy.h"
 
 enum { KEY_BYTES = 1024, PART_BYTES = 8 * 1024 * 1024, TIME_BYTES = 32 };
 
 #define TIME_FORMAT "%Y-%m-%d %H:%M:%S UTC"
 
-#define KEY(name, type, field, fallback, help)                            \
-    {                                                                     \
-        name, type, offsetof(struct fetch_options, field), fallback, help \
-    }
-
 static const struct config_key keys[] = {
-    KEY("s3", CONFIG_STRING, s3, "", "address of the object store: https://host:port"),
-    KEY("region", CONFIG_STRING, region, "us-east-1", "its region"),
-    KEY("path-style", CONFIG_BOOL, path_style, "false", "the bucket goes into the path"),
-    KEY("ca-file", CONFIG_STRING, ca_file, "", "the store's CA (PEM); empty: the system's"),
-    KEY("credentials-file", CONFIG_STRING, credentials_file, "",
-        "a worker's, in place of AWS keys"),
-    KEY("target", CONFIG_STRING, target, "", "the section of that file"),
-    KEY("proxy", CONFIG_STRING, proxy, "", PROXY_HELP),
-    KEY("proxy-hosts", CONFIG_STRING, proxy_hosts, "", PROXY_HOSTS_HELP),
-    KEY("folder", CONFIG_STRING, folder, "", "the directory of a folder target, in place of --s3"),
-    KEY("bucket", CONFIG_STRING, bucket, "", "as in weirctl archive set"),
-    KEY("prefix", CONFIG_STRING, prefix, "", "as in weirctl archive set"),
-    KEY("cluster", CONFIG_STRING, cluster, "", "the cluster's UUID, if the store has several"),
-    KEY("line", CONFIG_STRING, line, "", "the line, if the cluster was restored before"),
-    KEY("cluster-key-file", CONFIG_STRING, cluster_key_file, "",
-        "decrypts the state; empty: the controllers do that when they restore it"),
-    KEY("allow-clear", CONFIG_BOOL, allow_clear, "false",
-        "with that key: also take a state that is not encrypted"),
-    KEY("list", CONFIG_BOOL, list, "false", "only list the line's states, the newest first"),
-    KEY("state", CONFIG_STRING, state, "", "one of those; empty: the newest"),
-    KEY("dry-run", CONFIG_BOOL, dry_run, "false", "only count what it lacks of the newest"),
-    KEY("json", CONFIG_BOOL, json, "false", "print JSON"),
-    KEY("out", CONFIG_STRING, out, "", "the file to write"),
+    FETCH_STORE_KEYS,
+    FETCH_KEY("line", CONFIG_STRING, line, "", "the line, if the cluster was restored before"),
+    FETCH_KEY("cluster-key-file", CONFIG_STRING, cluster_key_file, "",
+              "decrypts the state; empty: the controllers do that when they restore it"),
+    FETCH_KEY("allow-clear", CONFIG_BOOL, allow_clear, "false",
+              "with that key: also take a state that is not encrypted"),
+    FETCH_KEY("list", CONFIG_BOOL, list, "false", "only list the line's states, the newest first"),
+    FETCH_KEY("state", CONFIG_STRING, state, "", "one of those; empty: the newest"),
+    FETCH_KEY("dry-run", CONFIG_BOOL, dry_run, "false", "only count what it lacks of the newest"),
+    FETCH_KEY("json", CONFIG_BOOL, json, "false", "print JSON"),
+    FETCH_KEY("out", CONFIG_STRING, out, "", "the file to write"),
 };
 
 static const struct config_spec spec = {
@@ -554,33 +534,16 @@ int fetch_state_main(int argc, char **argv)
 {
     static struct fetch_options options;
     static struct search s = {.options = &options};
-    static const atomic_bool never;
-    struct guard guard;
     enum config_action action = CONFIG_RUN;
     enum status status = config_load(&spec, &argc, argv, &options, &action, &s.error);
     if (status == STATUS_OK && action == CONFIG_EXIT) {
         return EXIT_SUCCESS;
     }
     status = status == STATUS_OK ? fetch_check_options(&options, &s.error) : status;
-    status =
-        status == STATUS_OK ? proxy_check(options.proxy, options.proxy_hosts, &s.error) : status;
-    /* The address is the operator's own, so it may be on this machine. */
-    status = status == STATUS_OK ? guard_parse("127.0.0.0/8,::1", &guard, &s.error) : status;
     if (status == STATUS_OK) {
-        status = archive_location_read(options.bucket[0] != '\0' ? options.bucket : NULL,
-                                       options.prefix[0] != '\0' ? options.prefix : NULL,
-                                       &s.location, &s.error);
+        status = fetch_open_store(&options, &s.location, &s.target, &s.objects, &s.error);
     }
-    status = status == STATUS_OK ? fetch_make_target(&options, &s.target, &s.error) : status;
-    if (status == STATUS_OK && (curl_global_init(CURL_GLOBAL_DEFAULT) != 0 ||
-                                (s.objects = objects_new(&guard, &never)) == NULL)) {
-        status = error_set(&s.error, STATUS_NO_MEMORY, "out of memory");
-    }
-    if (status == STATUS_OK) {
-        proxy_configure(options.proxy, options.proxy_hosts);
-        objects_wait_if_throttled(s.objects, true);
-        status = search_all(&s);
-    }
+    status = status == STATUS_OK ? search_all(&s) : status;
     status = status == STATUS_OK ? choose_line(&s) : status;
     if (status == STATUS_OK && options.cluster_key_file[0] != '\0') {
         s.refuses_clear = !options.allow_clear;

@@ -146,14 +146,16 @@ static void stop(void *context)
     }
     spool_free(worker->spool);
     buf_release(&worker->written_packs);
+    buf_release(&worker->recovery.body);
     cache_free(worker->cache);
     cipher_keys_free(&worker->keys);
 }
 
 static const struct worker_type type = {
     .program = "weir-archivist",
-    .summary = "Archives streams in an object store, and reads them back for brokers.\n"
-               "To restore a lost cluster, see: weir-archivist fetch-state --help",
+    .summary =
+        "Archives streams in an object store, and reads them back for brokers.\n"
+        "To restore a lost cluster, see: weir-archivist fetch-keys --help, fetch-state --help",
     .keys = keys,
     .key_count = sizeof(keys) / sizeof(keys[0]),
     .config_bytes = sizeof(struct archivist_config),
@@ -170,6 +172,9 @@ int main(int argc, char **argv)
     static struct worker worker;
     if (argc > 1 && strcmp(argv[1], "fetch-state") == 0) {
         return fetch_state_main(argc - 1, argv + 1);
+    }
+    if (argc > 1 && strcmp(argv[1], "fetch-keys") == 0) {
+        return fetch_keys_main(argc - 1, argv + 1);
     }
     /* With a heap for each lane, every heap would keep the most that it has ever held. */
     (void)mallopt(M_ARENA_MAX, 1);

@@ -173,6 +173,9 @@ static enum status upload(struct saver *s, const struct copy *copy, bool is_ahea
     if (!is_in_charge(s) || !lane_begin(s->job.io->context, NULL, &s->job)) {
         return STATUS_CANCELLED;
     }
+    if (recovery_upload(worker, &s->job) != STATUS_OK) {
+        return s->job.error.status;
+    }
     worker_unlock(worker);
     enum status status = copy->cut_ms != 0
                              ? archive_cut_write(&s->job, copy->cut_ms, copy->index, is_ahead)

@@ -400,8 +400,9 @@ static void take_news(struct syncing *s, const Weir__ArchiveSync *next, struct n
         worker->streams = news->streams;
         news->streams = old;
     }
-    bool is_whole =
-        (line == worker->view.line || news->starts_over || s->since == 0) && take_rows(s, news);
+    bool is_whole = recovery_take_reply(worker, news->reply) &&
+                    (line == worker->view.line || news->starts_over || s->since == 0) &&
+                    take_rows(s, news);
     s->since = is_whole ? next->since : 0;
     s->removals = is_whole ? next->removals : ~next->removals;
     s->streams_version = next->streams_version;
@@ -439,6 +440,7 @@ static void sync_once(struct syncing *s)
     request.neighbors = worker->surveyed_line != 0 ? &neighbors : NULL;
     request.flush_ms = worker->flush_ms;
     request.cut_ms = worker->view.cut_ms;
+    request.recovery_digest = worker->recovery.digest;
     request.loss_ms = max_u64(worker->loss_ms, 1);
     store_report(worker, &request);
     site_report(worker, &request, &news.arena);

@@ -30,6 +30,7 @@
 #include "client/handle/handle.h"
 #include "lib/archive/location.h"
 #include "lib/archive_file/cipher.h"
+#include "lib/archive_file/recovery_key.h"
 #include "lib/objects/objects.h"
 #include "proto/schema/archive.pb-c.h"
 
@@ -132,6 +133,17 @@ struct encryption {
 struct lane;
 struct spool;
 
+/* The packed RecoveryKeys that the store must have. */
+struct recovery_view {
+    uint64_t digest; /* 0: there is no recovery key */
+    char key_id[RECOVERY_ID_BYTES];
+    struct buf body;
+    struct recovery_stored {
+        uint64_t digest, line, location_version, losses;
+    } stored;          /* when it was last found in the store */
+    uint64_t check_ms; /* steady: it is then looked for again */
+};
+
 struct worker {
     /* Constant. */
     struct worker_process *process;
@@ -181,6 +193,7 @@ struct worker {
     uint64_t surveyed_line; /* its own, when the next two were found */
     Weir__ArchiveNeighbors neighbors;
     struct site_view site;
+    struct recovery_view recovery;
     uint64_t alone_until_ms;   /* steady: no other cluster uses the old lines */
     _Atomic uint64_t restores; /* counts the rows that have become RESTORING */
     char store_error[ERROR_TEXT_BYTES];
@@ -423,6 +436,14 @@ void serve_prefetch(struct lane *lane);
 
 /* weir-archivist fetch-state. Returns the exit code. */
 int fetch_state_main(int argc, char **argv);
+int fetch_keys_main(int argc, char **argv);
+
+/* ---- recovery.c: with the lock ---- */
+
+/* False: out of memory. */
+NODISCARD bool recovery_take_reply(struct worker *worker, const Weir__ArchiveSyncReply *reply);
+/* Returns once the store has the keys. It may give up the lock meanwhile. */
+NODISCARD enum status recovery_upload(struct worker *worker, struct archive_job *job);
 
 #define STANDBY_LOCKED_TEXT \
     "its cluster-key-file does not open the primary's state: give it the primary's file, and restart it"

@@ -1,17 +1,19 @@
 /* The commands that change the archive, and what is archived. */
+#include "apps/cli/archive/recovery_key.h"
 #include "apps/cli/common/values.h"
+#include "base/cleanup.h"
 #include "client/admin/whole.h"
 #include "lib/archive/location.h"
 
 enum { SECOND_MS = 1000, HOUR_MS = 3600 * 1000 };
 
 /* `done` is the field that tells programs so. */
-static int control_and_limit(struct program *program, const struct weir_archive_change *change,
-                             uint64_t max_behind_ms, const char *done)
+static int control_with(struct program *program, const struct weir_archive_change *change,
+                        const Weir__ArchiveSettings *more, const char *done)
 {
     struct weir_error error;
-    if (admin_archive_control(program->client, change, max_behind_ms, program->timeout_ms,
-                              &error) != WEIR_OK) {
+    if (admin_archive_control(program->client, change, more, program->timeout_ms, &error) !=
+        WEIR_OK) {
         return program_error(program, &error);
     }
     if (!program->json) {
@@ -27,7 +29,7 @@ static int control_and_limit(struct program *program, const struct weir_archive_
 static int control(struct program *program, const struct weir_archive_change *change,
                    const char *done)
 {
-    return control_and_limit(program, change, 0, done);
+    return control_with(program, change, NULL, done);
 }
 
 /* In milliseconds; 0 if the option is not given. */
@@ -81,10 +83,19 @@ int run_archive_set(struct program *program, const char *const *words)
     values_require(&values,
                    change.action != WEIR_ARCHIVE_SET || change.target != NULL ||
                        location.bucket[0] != '\0' || location.prefix[0] != '\0' ||
-                       change.lag_ms != 0 || change.keep_ms != 0 || max_behind_ms != 0,
+                       change.lag_ms != 0 || change.keep_ms != 0 || max_behind_ms != 0 ||
+                       recovery_has_options(program),
                    "nothing to set: name a target with --target, or a setting to change");
     int code = values_finish(&values);
-    return code != EXIT_CODE_OK ? code : control_and_limit(program, &change, max_behind_ms, "set");
+    AUTO(recovery_change_release) struct recovery_change recovery = {0};
+    Weir__ArchiveSettings more = WEIR__ARCHIVE_SETTINGS__INIT;
+    more.max_behind_ms = max_behind_ms;
+    code = code == EXIT_CODE_OK ? recovery_change_read(program, &recovery, &more) : code;
+    code = code == EXIT_CODE_OK ? control_with(program, &change, &more, "set") : code;
+    if (code == EXIT_CODE_OK) {
+        recovery_change_advise(&recovery);
+    }
+    return code;
 }
 
 int run_archive_unset(struct program *program, const char *const *words)

@@ -12,8 +12,22 @@
 #include "base/stream_name.h"
 #include "client/admin/whole.h"
 #include "proto/schema/archive_rules.h"
+#include "lib/archive_file/recovery_key.h"
 
 enum { PROBLEMS_SHOWN = 20, NAMES_COLUMNS = 100 };
+
+static void print_recovery_key(const Weir__ArchiveSettings *settings)
+{
+    struct recovery_key key;
+    char id[RECOVERY_ID_BYTES];
+    if (!recovery_public_read(bytes_of_string(settings->recovery_key), &key)) {
+        (void)printf("recovery  no key: a restore needs your own copy of the cluster key\n");
+        return;
+    }
+    recovery_key_id(&key, id);
+    (void)printf("recovery  key %s, %s the CA\n", id,
+                 settings->recovery_ca.len > 0 ? "with" : "without");
+}
 
 static void print_settings(const struct weir_archive *archive)
 {
@@ -33,6 +47,7 @@ static void print_settings(const struct weir_archive *archive)
         (void)printf(", max-behind %s", lag);
     }
     (void)printf("\nline      %016" PRIx64 "\n", archive->line);
+    print_recovery_key(whole_archive_status(archive)->settings);
 }
 
 static void print_names(const char *kind, char *const *names, size_t count)

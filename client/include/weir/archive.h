@@ -49,6 +49,14 @@ WEIR_NODISCARD enum weir_status weir_archive_control(struct weir_client *client,
                                                      const struct weir_archive_change *change,
                                                      uint32_t timeout_ms, struct weir_error *error);
 
+/* The same for an action that sets the archive, with the public half of a recovery key, as
+ * `weirctl archive key create` prints it. A new archive needs one. WEIR_DENIED without an
+ * administrator's certificate. */
+WEIR_NODISCARD enum weir_status weir_archive_set(struct weir_client *client,
+                                                 const struct weir_archive_change *change,
+                                                 const char *recovery_key, uint32_t timeout_ms,
+                                                 struct weir_error *error);
+
 struct weir_archive_skip_options {
     const char *stream;
     uint32_t shard;

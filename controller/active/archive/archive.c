@@ -311,6 +311,7 @@ static void on_applied(struct controller *c, const struct db_changes *changes)
         a->confirmed.void_ms = controller_clock_ms(c);
     }
     if (changes->settings) {
+        a->recovery.size = 0;
         follow_line(c);
     }
 }
@@ -322,6 +323,7 @@ static void clear(struct controller *c)
         free(archive_of(c)->workers[i].ends);
     }
     free(archive_of(c)->workers);
+    buf_release(&archive_of(c)->recovery);
     free(archive_of(c)->confirmed.streams);
     *archive_of(c) = (struct archive){0};
 }

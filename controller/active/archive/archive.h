@@ -106,6 +106,10 @@ NODISCARD enum status archive_adoption_check(const struct controller *c, bool ac
 /* Whether the target can hold an archive. OK if there is no such target. */
 NODISCARD enum status archive_check_target(struct controller *c, const char *name,
                                            const char *bucket, struct error *error);
+/* Of a SET. INVALID: a new archive has no recovery key, or that is malformed. */
+NODISCARD enum status archive_recovery_key_check(const struct controller *c,
+                                                 const Weir__ArchiveSettings *in,
+                                                 struct error *error);
 
 /* What all workers together have seen of other clusters. */
 struct archive_neighbors archive_neighbors(const struct controller *c);

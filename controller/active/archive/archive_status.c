@@ -133,6 +133,7 @@ static void view_fill(struct view *v)
     Weir__ArchiveStatus *status = &v->status;
     weir__archive_status__init(status);
     status->settings = archive_settings(c);
+    status->lack = archive_recovery_key_lack(c);
     if (status->settings == NULL) {
         return;
     }

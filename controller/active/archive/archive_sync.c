@@ -153,7 +153,7 @@ void archive_sync_reply(struct controller *c, struct session_call *call,
     if (reply.streams_version != in->streams_version) {
         add_streams(c, &reply, arena);
     }
-    if (arena->failed) {
+    if (arena->failed || !archive_recovery_key_add(c, in, &reply)) {
         reply_no_memory(call);
     } else {
         queues_reply(c, call, &reply.base);

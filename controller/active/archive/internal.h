@@ -42,6 +42,8 @@ struct archive {
     uint64_t cut_ms;           /* the newest in that line; 0: none was reported */
     uint64_t queues_version;   /* at `applied_index` */
     char restore_error[ERROR_TEXT_BYTES];
+    struct buf recovery; /* a packed RecoveryKeys; empty: to be made */
+    uint64_t recovery_digest;
     struct archive_confirmed confirmed;
 };
 
@@ -49,6 +51,13 @@ static inline struct archive *archive_of(const struct controller *c)
 {
     return duty_state(c, DUTY_ARCHIVE);
 }
+
+/* ---- archive_recovery_key.c ---- */
+
+Weir__ArchiveStatus__Lack archive_recovery_key_lack(const struct controller *c);
+/* Borrows from the duty. False: out of memory. */
+NODISCARD bool archive_recovery_key_add(const struct controller *c, const Weir__ArchiveSync *in,
+                                        Weir__ArchiveSyncReply *reply);
 
 /* ---- archive_safe.c ---- */
 

@@ -177,6 +177,25 @@ static bool set_coverage(struct request *r, const Weir__ArchiveSettings *in,
     return true;
 }
 
+/* False: refused. No server can move the CA from one key to another. */
+static bool set_recovery_key(struct request *r, const Weir__ArchiveSettings *in,
+                             Weir__ArchiveSettings *next)
+{
+    bool has_key = in->recovery_key[0] != '\0';
+    if (has_key && (in->recovery_ca.len > 0 || in->drops_recovery_ca)) {
+        next->recovery_ca = in->recovery_ca;
+        next->recovery_ca_id = in->recovery_ca_id;
+    } else if (has_key && next->recovery_ca.len > 0 &&
+               strcmp(in->recovery_key, next->recovery_key) != 0) {
+        command_refuse(r->result, STATUS_INVALID,
+                       "the CA's key is archived under the present recovery key: add --ca-dir "
+                       "with its directory, or give it up with --no-ca");
+        return false;
+    }
+    next->recovery_key = has_key ? in->recovery_key : next->recovery_key;
+    return true;
+}
+
 static void set(struct request *r)
 {
     static const Weir__ArchiveSettings none = WEIR__ARCHIVE_SETTINGS__INIT;
@@ -202,7 +221,7 @@ static void set(struct request *r)
     bool differs = strcmp(next.target, old->target) != 0 || strcmp(next.bucket, old->bucket) != 0 ||
                    strcmp(next.prefix, old->prefix) != 0;
     bool moves = differs && !may_use_copy(r, old);
-    if (!settings_are_good(r, &next) ||
+    if (!settings_are_good(r, &next) || !set_recovery_key(r, in, &next) ||
         (moves && is_in_use(r, "the archive's target, bucket and prefix cannot change")) ||
         !set_coverage(r, in, &next)) {
         return;
@@ -229,6 +248,9 @@ static void set(struct request *r)
              "archive: target %.60s, bucket '%.60s', prefix '%.60s', lag %" PRIu64
              " s, keep %" PRIu64 " s",
              next.target, next.bucket, next.prefix, next.lag_ms / 1000, next.keep_ms / 1000);
+    if (strcmp(next.recovery_key, old->recovery_key) != 0) {
+        db_event(r->db, DB_TOPIC_SETTING, "", "archive: it has a new recovery key");
+    }
     if (next.max_behind_ms != old->max_behind_ms) {
         db_event(r->db, DB_TOPIC_SETTING, "", "archive: max-behind %" PRIu64 " s%s",
                  next.max_behind_ms / 1000, next.max_behind_ms == 0 ? ", which is off" : "");

@@ -31,6 +31,10 @@ static const struct since {
     {&weir__archive_key__descriptor, 1 /* id */, 9},
     {&weir__archive_key__descriptor, 2 /* value */, 9},
     {&weir__kafka_link__descriptor, 2550 /* shares_epoch */, 9},
+    {&weir__archive_settings__descriptor, 3400 /* recovery_key */, 9},
+    {&weir__archive_settings__descriptor, 3401 /* recovery_ca */, 9},
+    {&weir__archive_settings__descriptor, 3402 /* recovery_ca_id */, 9},
+    {&weir__archive_settings__descriptor, 3403 /* drops_recovery_ca */, 9},
     {&weir__rights_row__descriptor, 2750 /* revocation */, 9},
     {&weir__stream_attributes__descriptor, 2800 /* hides_sizes */, 9},
 };

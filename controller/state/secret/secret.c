@@ -31,7 +31,8 @@ enum {
 
 struct ring_key {
     uint8_t id[KEY_ID_BYTES];
-    uint8_t key[SECRET_KEY_BYTES];   /* derived: the file's own key is not kept */
+    uint8_t given[SECRET_KEY_BYTES]; /* the file's own key, for secret_ring_write() alone */
+    uint8_t key[SECRET_KEY_BYTES];   /* derived */
     uint8_t other[SECRET_KEY_BYTES]; /* ditto: what keys for other uses are derived from */
 };
 
@@ -90,6 +91,7 @@ static enum status add_key(struct secret_ring *ring, const char *path, const cha
         return error_set(error, STATUS_INVALID, "%s: more than %zu keys", path, ring->capacity);
     }
     struct ring_key *to = &ring->key[ring->count++];
+    memcpy(to->given, key, sizeof(key));
     bool done = derive(key, "weir cluster key id", to->id, sizeof(to->id)) &&
                 derive(key, "weir cluster key aes-256-gcm", to->key, sizeof(to->key)) &&
                 derive(key, "weir cluster key for other uses", to->other, sizeof(to->other));
@@ -189,6 +191,18 @@ void secret_ring_free(struct secret_ring *ring)
         secret_wipe(ring, bytes);
         (void)munmap(ring, bytes);
     }
+}
+
+enum status secret_ring_write(const struct secret_ring *ring, struct buf *out)
+{
+    enum { DIGITS = 2 * SECRET_KEY_BYTES };
+    enum status status = buf_reserve(out, ring->count * (DIGITS + 1));
+    for (size_t i = 0; i < ring->count && status == STATUS_OK; i++) {
+        hex_write(ring->key[i].given, SECRET_KEY_BYTES, (char *)out->data + out->size);
+        out->data[out->size + DIGITS] = '\n';
+        out->size += DIGITS + 1;
+    }
+    return status;
 }
 
 enum status secret_derive(const struct secret_ring *ring, size_t at, const char *use,

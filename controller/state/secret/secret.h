@@ -36,6 +36,8 @@ NODISCARD enum status secret_ring_open(const char *path, const uint8_t cluster[C
  * data keys. NO_MEMORY. */
 NODISCARD enum status secret_ring_of_key(struct bytes key, const struct secret_ring *cluster,
                                          struct secret_ring **out);
+/* Appends the keys of secret_ring_open() as in their file. The caller wipes them. NO_MEMORY. */
+NODISCARD enum status secret_ring_write(const struct secret_ring *ring, struct buf *out);
 /* Wipes it. NULL is fine. */
 void secret_ring_free(struct secret_ring *ring);
 
