@@ -57,7 +57,7 @@ x-broker-environment: &broker
   WEIR_LIMIT_READ_CALLS: ${WEIR_LIMIT_READ_CALLS:-5}
 
 services:
-  # Makes the authority and all certificates, once, and ends. Only it sees the authority's key.
+  # Makes the authority and all certificates, once, and ends. No server sees the authority's key.
   certificates:
     image: ${WEIR_IMAGE:-weir}
     command: [certificates]

@@ -112,7 +112,8 @@ LAYERS = {
     "controller/state/watch": "proto/schema controller/state/db controller/core/moves",
     "controller/context": "lib/access lib/delivery/spec proto/net proto/schema controller/state/command controller/raft lib/iam lib/iam/rights proto/route "
                           "controller/state controller/state/db controller/core controller/core/scaling controller/state/watch lib/flow",
-    "controller/active": "lib/identity lib/risk lib/access lib/delivery/spec lib/archive lib/iam lib/iam/rights lib/dynamodb proto/wire proto/net proto/schema "
+    "controller/active": "lib/archive_file "
+                         "lib/identity lib/risk lib/access lib/delivery/spec lib/archive lib/iam lib/iam/rights lib/dynamodb proto/wire proto/net proto/schema "
                          "controller/core/balance controller/core/coordinator controller/core/site controller/state/command "
                          "controller/state/db lib/usage lib/analytics lib/team lib/oidc lib/kafka_topic proto/route "
                          "controller/context controller/core/election controller/core controller/core/lag controller/core/lease "
@@ -170,7 +171,8 @@ PARTS = {
     "apps/console": "apps/rejected lib/access lib/archive "
                     "apps/analytics/definition apps/cli/common apps/cli/data apps/cli/stream apps/status lib/aws lib/delivery/* lib/http lib/iam "
                     "client/admin lib/objects lib/oidc lib/process lib/topics proto/net proto/schema lib/gzip lib/record",
-    "apps/cli": "lib/flow lib/access lib/analytics lib/archive lib/archive_file apps/status lib/topics lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec "
+    "apps/cli": "lib/archive_file "
+                "lib/flow lib/access lib/analytics lib/archive apps/status lib/topics lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec "
                 "apps/analytics/definition apps/analytics/live lib/usage lib/record lib/record/file lib/gzip lib/sql/plan "
                 "apps/registry apps/rejected lib/serde apps/analytics/prepare apps/analytics/stated apps/analytics/tables lib/sql/record lib/sql/task "
                 "lib/aws lib/oidc client/cluster proto/net client/admin client/queue client/reader proto/schema proto/wire lib/kafka_topic",
@@ -191,7 +193,7 @@ PUBLIC = ("lib/serde/framed.h", "lib/serde/resolve.h", "lib/serde/value.h", "lib
           *(f"apps/delivery/iceberg/{name}.h" for name in ("cache", "create", "list", "metadata", "writer")),
           "apps/analytics/schedule/coordinator.h", "apps/analytics/schedule/shares.h", "apps/worker/turnstile.h",
           "apps/delivery/window/precedence.h", "controller/state/secret/archive_key.h",
-          *(f"lib/archive_file/{name}.h" for name in ("cipher", "state_bundle", "state_file")),
+          *(f"lib/archive_file/{name}.h" for name in ("cipher", "recovery_key", "state_bundle", "state_file")),
           "client/admin/stream_details.h", "client/queue/on_behalf.h", "client/producer/marks.h", "client/producer/strict.h",
           "client/producer/stall.h", "client/producer/transcode.h",
           "client/admin/app_group.h", "client/admin/stream_key.h", "client/admin/stream_history.h", "client/consumer/memo.h", "lib/function/attempt.h",

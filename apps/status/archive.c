@@ -152,10 +152,6 @@ void archive_write(const struct weir_archive *archive, struct json *json)
     json_string(json, "target", archive->target);
     json_string(json, "bucket", archive->bucket);
     json_string(json, "prefix", archive->prefix);
-    const Weir__ArchiveSettings *settings =
-        archive->is_set ? whole_archive_status(archive)->settings : NULL;
-    json_string(json, "recovery_key", settings != NULL ? settings->recovery_key : "");
-    json_bool(json, "has_ca", settings != NULL && settings->recovery_ca.len > 0);
     json_number(json, "wanted_lag_ms", archive->wanted_lag_ms);
     json_number(json, "keep_ms", archive->keep_ms);
     json_bool(json, "is_encrypted", archive_is_encrypted(whole_archive_status(archive)->settings));

@@ -13,6 +13,7 @@ from harness.clients import client
 from harness.store import Store
 
 DEPLOY = pathlib.Path(TREE, "deploy")
+NOT_HERE = "WEIR_CONTROLLERS", "WEIR_BOOTSTRAP"
 
 
 @pytest.fixture
@@ -31,7 +32,8 @@ def started(bin_dir):
 
 def enter(cluster, arguments, variables):
     """As in a container, but with this cluster's addresses and certificate."""
-    env = cluster.env | {name: value for name, value in variables.items() if name not in ("WEIR_CONTROLLERS", "WEIR_BOOTSTRAP")}
+    env = cluster.env | {"WEIR_RECOVERY_KEY": "", "WEIR_AUTHORITY": f"{cluster.dir}/certs"}
+    env |= {name: value for name, value in variables.items() if name not in NOT_HERE}
     return cluster.run(DEPLOY / "docker" / "entrypoint", *arguments, env=env | {"WEIR_ARCHIVE_WAIT": "20"}, check=False)
 
 
@@ -45,22 +47,34 @@ def expect_all_archived(cluster, store, prefix):
     assert cluster.json("weirctl", "archive", "status")["wanted_lag_ms"] == 1000
 
 
-def test_compose(started, store):
-    def variables(**more):
+def test_compose(started, store, tmp_path):
+    public = started.json("weirctl", "archive", "key", "create", tmp_path / "recovery.key")["public"]
+
+    def variables(which="archive", **more):
         given = {"S3": store.url, "BUCKET": "weir", "PREFIX": "my site", "PATH_STYLE": "true", "LAG": "1s", "ALLOW_CLEAR": "true",
-                 "ACCESS_KEY_ID": "key", "SECRET_ACCESS_KEY": "secret"} | more
+                 "ACCESS_KEY_ID": "key", "SECRET_ACCESS_KEY": "secret", "RECOVERY_KEY": public} | more
         return {name: re.sub(r"\$\{WEIR_ARCHIVE_(\w+):(?:-(.*)|\?.*)}", lambda found: given.get(found[1], found[2]), value)
-                for name, value in service["environment"].items()}
-    service = yaml.safe_load((DEPLOY / "archive.yaml").read_text())["services"]["archive"]
+                for name, value in services[which]["environment"].items()}
+    services = yaml.safe_load((DEPLOY / "archive.yaml").read_text())["services"]
+    service = services["archive"]
     tools = yaml.safe_load((DEPLOY / "compose.yaml").read_text())["services"]["tools"]
-    assert (service["volumes"], service["environment"]["WEIR_CONTROLLERS"]) == (tools["volumes"], tools["environment"]["WEIR_CONTROLLERS"])
-    for wrong, reason in ({"ALLOW_CLEAR": "yes"}, "true or false"), ({"LAG": "soon"}, "--lag"):
+    assert (service["volumes"][:1], service["environment"]["WEIR_CONTROLLERS"]) == (tools["volumes"], tools["environment"]["WEIR_CONTROLLERS"])
+    for wrong, reason in ({"ALLOW_CLEAR": "yes"}, "true or false"), ({"LAG": "soon"}, "--lag"), \
+            ({"RECOVERY_KEY": ""}, "needs a recovery key"), ({"RECOVERY_KEY": "0" * 64}, "public half"):
         result = enter(started, ["archive"], variables(**wrong))
         assert result.returncode != 0 and reason in result.stderr
     for lag in "5s", "1s":
         result = enter(started, ["archive"], variables(LAG=lag))
         assert result.returncode == 0, result.stderr
     expect_all_archived(started, store, "my site")
+    authority = tmp_path / "authority"
+    command = [word.replace("/etc/weir", str(tmp_path)) for word in services["keys"]["command"]]
+    started.run(*command, env=started.env | variables("keys"), stdin=(tmp_path / "recovery.key").read_text())
+    started.run(DEPLOY / "docker" / "certificates", env=started.env | {
+        "WEIR_AUTHORITY": str(authority), "WEIR_ISSUED": str(tmp_path), "WEIR_ARCHIVE_STANDBY": "b", "WEIR_CONTROLLER_COUNT": "1"})
+    assert (tmp_path / "controller" / "cluster-key").read_text() == pathlib.Path(started.dir, "cluster-key").read_text()
+    assert "later" in started.run("weirctl", "stream", "list", "--cert", tmp_path / "client" / "admin.crt", "--key", tmp_path / "client" / "admin.key",
+                                  "--ca", tmp_path / "client" / "ca.crt").stdout
 
 
 def test_chart(started, store, tmp_path):
@@ -72,8 +86,10 @@ def test_chart(started, store, tmp_path):
                               capture_output=True, env=os.environ | {"KUBECONFIG": os.devnull, "KUBECACHEDIR": os.devnull}, check=False)
     assert "archive-1-" not in render().stdout
     assert "bucket" in render(target="cold").stderr and "storeCredentials" in render(target="other", bucket="weir").stderr
+    public = started.json("weirctl", "archive", "key", "create", tmp_path / "recovery.key")["public"]
+    assert "recoveryKey" in render(target="cold", bucket="weir", recoveryKey="0" * 64).stderr
     found = {item["metadata"]["name"]: item for item in yaml.safe_load_all(
-        render(target="cold", bucket="weir", prefix="prod", pathStyle=True, lag="1s", allowClear=True).stdout) if item}
+        render(target="cold", bucket="weir", prefix="prod", pathStyle=True, recoveryKey=public, lag="1s", allowClear=True).stdout) if item}
     job, = (item for name, item in found.items() if name.startswith("archive-1-"))
     kubernetes_validate.validate(job, "1.31", strict=True)
 
@@ -84,3 +100,5 @@ def test_chart(started, store, tmp_path):
     result = enter(started, container["args"], {item["name"]: item["value"] for item in container["env"]})
     assert result.returncode == 0, result.stderr
     expect_all_archived(started, store, "prod")
+    assert "/etc/weir/authority" in [mount["mountPath"] for mount in container["volumeMounts"]]
+    assert started.json("weirctl", "archive", "status")["has_ca"]

@@ -6,6 +6,8 @@ A site is an object with these methods:
     apply()                               repeats the command that has installed it, and waits until that ends
     lose(), come_back()                   stops all of its processes at once, and starts them again
     starts()                              any value that changes when a supervisor restarts one of its processes
+    destroy()                             removes its processes, data, certificates and keys
+    recover(key)                          installs it again as a standby, with the text of the recovery key's file alone
 """
 import contextlib
 import json
@@ -92,6 +94,16 @@ class SiteLife:
         self.b.run("weirctl", "site", "follow", "--discard")
         self.wait_standby(self.a, "b")
         self.keeps_role(self.b, "standby")
+
+    def recovers(self, key):
+        """Not among the steps, since only some ways to install have destroy() and recover()."""
+        self.wait_saved(self.a)
+        self.a.destroy()
+        self.b.destroy()
+        self.b.recover(key)
+        self.wait_role(self.b, "standby")
+        self.b.run("weirctl", "site", "takeover", "--accept-loss")
+        self.serves(self.b)
 
     def steps(self):
         return [("the second site follows", self.follows), ("a planned switch restarts no process", self.switches),

@@ -314,6 +314,8 @@ def the_archive_honours_permissions_on_streams_and_targets(world):
     barred.fails("weirctl archive set --target attic", says="weir:UseTarget")
     operator.fails("weirctl archive set --target attic", says="weir:UseTarget")
     world.weirctl("iam", "allow", "ned", "use", "attic")
+    operator.fails("weirctl archive set --target attic", says="recovery key")
+    world.weirctl("archive", "set", "--target", "attic")
     operator.run("weirctl archive set --target attic")
     barred.fails("weirctl stream archive old --local 1h --allow-clear", says="explicit deny")
     operator.fails("weirctl stream archive old --local 1h --allow-clear", says="kinesis:StopStreamEncryption")

@@ -112,7 +112,10 @@ CASE(a_description_shows_shards_key_and_archive)
     create_filled("described");
     OK(weir_stream_change(client, "described", &encrypt, &why));
     OK(weir_stream_reshard(client, "described", &two, &why));
-    OK(weir_archive_control(client, &set, 0, &why));
+    OK(weir_archive_set(
+        client, &set,
+        "weir-public-090000000000000000000000000000000000000000000000000000000000000034ec81db", 0,
+        &why));
     OK(weir_archive_control(client, &on, 0, &why));
     OK(weir_stream_describe(client, "described", true, 0, &stream, &why));
     assert_string_equal(weir_stream_state_name(stream->state), "ACTIVE");

@@ -192,7 +192,7 @@ def test_a_drill_disturbs_nothing_and_a_takeover_ends_it(sites, subscriber, tmp_
     flows.expect(sites, a, 3)
 
     assert b.json("weirctl", "site", "follow")["last_drill"] == drill["last_drill"]
-    sites.wait(b, "the drill's line is deleted", lambda: {name.split("/")[0] for name in sites.objects("")} == {line, "sites"})
+    sites.wait(b, "the drill's line is deleted", lambda: {name.split("/")[0] for name in sites.objects("")} == {line, "recovery", "sites"})
     assert not glob.glob(f"{b.dir}/*/data/set-aside-*") and not glob.glob(f"{b.dir}/broker-1/data/shards/*")
     for site in a, b:
         sites.wait(site, "it is healthy", lambda site=site: not sites.findings(site))

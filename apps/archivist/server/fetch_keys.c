@@ -9,15 +9,13 @@
 #include "apps/archivist/server/worker.h"
 #include "base/array.h"
 #include "base/cleanup.h"
-#include "base/encoding.h"
 #include "base/text_file.h"
 
 static const struct config_key keys_options[] = {
     FETCH_STORE_KEYS,
     FETCH_KEY("recovery-key", CONFIG_STRING, recovery_key, "",
               "the file of weirctl archive key create; -: standard input"),
-    FETCH_KEY("out", CONFIG_STRING, out, "weir-cluster/authority",
-              "the directory to write; -: print them for the image's certificates --import"),
+    FETCH_KEY("out", CONFIG_STRING, out, "weir-cluster/authority", "the directory to write"),
 };
 
 static const struct config_spec keys_spec = {
@@ -227,23 +225,6 @@ struct key_file {
     const char *name, *text; /* "": the archive has none */
 };
 
-static enum status print_files(const struct key_file *files, size_t count, struct error *error)
-{
-    for (size_t i = 0; i < count; i++) {
-        const struct bytes text = bytes_of_string(files[i].text);
-        AUTO(text_file_free) char *encoded = calloc(text.size / 3 * 4 + 5, 1);
-        if (encoded == NULL) {
-            return error_set(error, STATUS_NO_MEMORY, "out of memory");
-        }
-        base64_encode(text, (uint8_t *)encoded);
-        if (text.size > 0) {
-            (void)printf("%s %s\n", files[i].name, encoded);
-        }
-    }
-    return fflush(stdout) == 0 ? STATUS_OK
-                               : error_set(error, STATUS_IO, "cannot print: %s", strerror(errno));
-}
-
 /* No file is replaced: it may be the only copy of another cluster's key. */
 static enum status write_files(const char *out, const struct key_file *files, size_t count,
                                struct error *error)
@@ -282,11 +263,8 @@ static enum status hand_out(struct key_search *s)
                                      {"ca.key", strlen(ca) < s->ca.size ? ca + strlen(ca) + 1 : ""},
                                      {"cluster-key", (const char *)s->cluster_keys.data},
                                      {"cluster", s->cluster}};
-    size_t count = sizeof(files) / sizeof(files[0]);
-    bool is_piped = strcmp(out, "-") == 0;
-    enum status status =
-        is_piped ? print_files(files, count, &s->error) : write_files(out, files, count, &s->error);
-    if (status == STATUS_OK && !is_piped) {
+    enum status status = write_files(out, files, sizeof(files) / sizeof(files[0]), &s->error);
+    if (status == STATUS_OK) {
         (void)printf("%s: the keys of cluster %s\n", out, s->cluster);
     }
     if (status == STATUS_OK && s->ca.size == 0) {

@@ -11,8 +11,8 @@
 #include "base/minmax.h"
 #include "base/stream_name.h"
 #include "client/admin/whole.h"
-#include "proto/schema/archive_rules.h"
 #include "lib/archive_file/recovery_key.h"
+#include "proto/schema/archive_rules.h"
 
 enum { PROBLEMS_SHOWN = 20, NAMES_COLUMNS = 100 };
 
@@ -319,6 +319,9 @@ int archive_show(struct program *program, bool shows_standby,
         struct json json = {0};
         json_object_begin(&json, NULL);
         archive_write(archive, &json);
+        const Weir__ArchiveSettings *settings = whole_archive_status(archive)->settings;
+        json_string(&json, "recovery_key", settings != NULL ? settings->recovery_key : "");
+        json_bool(&json, "has_ca", settings != NULL && settings->recovery_ca.len > 0);
         site_write(whole_archive_status(archive), &json);
         json_object_end(&json);
         code = program_print_json(program, &json);

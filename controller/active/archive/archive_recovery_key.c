@@ -5,6 +5,7 @@
 #include "controller/active/archive/internal.h"
 #include "controller/state/secret/secret.h"
 #include "lib/archive_file/recovery_key.h"
+#include "proto/net/tls.h"
 #include "proto/schema/command_version.h"
 
 static bool has_recovery_key(const Weir__ArchiveSettings *archive)

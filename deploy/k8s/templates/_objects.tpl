@@ -35,6 +35,7 @@ data:
 {{- with .Values.archive }}
 {{- $store := get ($.Values.storeCredentials | default dict) .target | required "archive.target must be a name in storeCredentials" }}
 {{- if not $.Values.archivist.replicas }}{{ fail "archive needs archivist.replicas" }}{{ end }}
+{{- $hasCa := and .recoveryKey (eq $.Values.certificates.issuer "job") }}
 ---
 apiVersion: batch/v1
 kind: Job
@@ -55,6 +56,10 @@ spec:
       volumes:
         - name: certificates
           secret: {secretName: {{ eq $.Values.certificates.issuer "job" | ternary "weir-client" "weir-admin" }}, defaultMode: 0440}
+        {{- if $hasCa }}
+        - name: authority
+          secret: {secretName: weir-authority, defaultMode: 0440, optional: true, items: [{key: ca.crt, path: ca.crt}, {key: ca.key, path: ca.key}]}
+        {{- end }}
       containers:
         - name: archive
           args: [archive]
@@ -67,6 +72,9 @@ spec:
             {{- end }}
           volumeMounts:
             - {name: certificates, mountPath: /etc/weir/certs, readOnly: true}
+            {{- if $hasCa }}
+            - {name: authority, mountPath: /etc/weir/authority, readOnly: true}
+            {{- end }}
           resources:
             requests: {cpu: 10m, memory: 32Mi}
             limits: {memory: 64Mi}

@@ -88,11 +88,15 @@ static void define_target(struct rig *rig, Weir__DefinitionControl__Action actio
     assert_int_equal(rig_call(rig, RPC_DEFINITION_CONTROL, &control.base), STATUS_OK);
 }
 
+#define PUBLIC_HALF \
+    "weir-public-090000000000000000000000000000000000000000000000000000000000000034ec81db"
+
 static enum status set(struct rig *rig, const char *target)
 {
     Weir__ArchiveSettings settings = WEIR__ARCHIVE_SETTINGS__INIT;
     Weir__ArchiveControl control = WEIR__ARCHIVE_CONTROL__INIT;
     settings.target = (char *)(uintptr_t)target;
+    settings.recovery_key = (char *)(uintptr_t)PUBLIC_HALF;
     control.action = WEIR__ARCHIVE_CONTROL__ACTION__SET;
     control.settings = &settings;
     settings.allows_clear = true; /* the rig has no cluster key */
