@@ -134,8 +134,13 @@ def test_sql_and_iceberg_read_what_the_libraries_read(rig, cluster, admin, regis
     def results():
         return [json.loads(line) for line in cluster.run("weir", "get", out, "--quiet").stdout.splitlines()]
 
+    def has_all_results():
+        assert "reason" not in (rejected := cluster.run("weir", "rejected", "list", "--sql", name, check=False).stdout), rejected
+        return len(results()) >= len(run.records)
+
     run.put([0] * RECORDS)
-    (text := tmp_path / "old.sql").write_text(f"{run.source(as_at_first)} CREATE STREAM o WITH ('stream' = '{out}') AS SELECT * FROM s;")
+    old = run.source(as_at_first).replace("BYTES", "STRING")  # BYTES takes a string for base64 until a version has bytes there
+    (text := tmp_path / "old.sql").write_text(f"{old} CREATE STREAM o WITH ('stream' = '{out}') AS SELECT * FROM s;")
     cluster.run("weirctl", "sql", "create", name, str(text))
     rig.ctl("create", name, "--stream", name, "--registry", "schemas", "--target", "directory", "--table", f"n.{name}", "--interval", "200ms")
     for versions in *([version] * RECORDS for version in range(1, VERSIONS)), rng.choices(range(VERSIONS), k=VERSIONS * RECORDS):
@@ -148,7 +153,7 @@ def test_sql_and_iceberg_read_what_the_libraries_read(rig, cluster, admin, regis
     done = cluster.run("weir", "sql", "--until-now", "-c", run.source(lambda field: any_name[field.number]) + " SELECT * FROM s")
     assert ", 0 errors" in done.stderr, done.stdout[-2000:] + done.stderr
     run.compare("a query of all fields", [json.loads(line)["row"] for line in done.stdout.splitlines()], lambda field: any_name[field.number])
-    wait_until(lambda: len(results()) >= len(run.records), 60, lambda: cluster.run("weirctl", "sql", "describe", name).stdout, every=0.3)
+    wait_until(has_all_results, 60, lambda: cluster.run("weirctl", "sql", "describe", name).stdout, every=0.3)
     run.compare("an application of the first version", results(), as_at_first)
     wait_until(delivered, 60, lambda: rig.ctl("describe", name).stdout, every=0.2)
     table = str(rig.lake / "tables" / "n" / name)
