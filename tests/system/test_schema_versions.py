@@ -46,7 +46,7 @@ def is_same_scalar(kind, ours, theirs):
     if kind.kind == "time":
         theirs = EPOCH + datetime.timedelta(milliseconds=theirs) if isinstance(theirs, int) else theirs  # fastavro leaves a default as it is
         return datetime.datetime.fromisoformat(ours).replace(tzinfo=datetime.UTC) == theirs
-    if kind.kind == "bytes":  # as SQL and pyiceberg write them, or in the column of a former string
+    if kind.kind == "bytes":  # as SQL and DuckDB write them, or in the column of a former string
         data = theirs.encode() if isinstance(theirs, str) else theirs
         return ours in (base64.b64encode(data).decode(), f"X'{data.hex().upper()}'", data.hex(), data.decode())
     if kind.kind == "union":
@@ -158,6 +158,6 @@ def test_sql_and_iceberg_read_what_the_libraries_read(rig, cluster, admin, regis
     wait_until(delivered, 60, lambda: rig.ctl("describe", name).stdout, every=0.2)
     table = str(rig.lake / "tables" / "n" / name)
     columns = names_in_table(made, readers.load(table)["metadata"])
-    run.compare("Iceberg", readers.rows(table, "pyiceberg"), lambda field: columns[field.number])
+    run.compare("Iceberg", readers.rows(table, "duckdb"), lambda field: columns[field.number])
     rig.ctl("delete", name)
     cluster.run("weirctl", "sql", "delete", name)
