@@ -8,6 +8,7 @@ import subprocess
 import pytest
 import yaml
 from harness import Cluster, Subscriber, wait_for
+from harness.archive_cipher import plaintext
 from harness.base import TREE, need_program
 from harness.clients import client
 from harness.store import Store
@@ -42,7 +43,8 @@ def expect_all_archived(cluster, store, prefix):
     sqs.send_message(QueueUrl=sqs.create_queue(QueueName="jobs")["QueueUrl"], MessageBody="encrypted")
     cluster.create("later", 1)
     cluster.run("weir", "put", "later", stdin="a known record\n")
-    wait_for("the record is in the store", 60, lambda: any(b"a known record" in body for body in store.bodies("weir")))
+    wait_for("the record is in the store", 60, lambda: any(
+        b"a known record" in plaintext(cluster, name, body) for name, body in store.objects.copy().items() if "/packs/" in name))
     assert all(name.startswith(f"weir/{prefix}/") for name in list(store.objects))
     assert cluster.json("weirctl", "archive", "status")["wanted_lag_ms"] == 1000
 
@@ -73,8 +75,8 @@ def test_compose(started, store, tmp_path):
     started.run(DEPLOY / "docker" / "certificates", env=started.env | {
         "WEIR_AUTHORITY": str(authority), "WEIR_ISSUED": str(tmp_path), "WEIR_ARCHIVE_STANDBY": "b", "WEIR_CONTROLLER_COUNT": "1"})
     assert (tmp_path / "controller" / "cluster-key").read_text() == pathlib.Path(started.dir, "cluster-key").read_text()
-    assert "later" in started.run("weirctl", "stream", "list", "--cert", tmp_path / "client" / "admin.crt", "--key", tmp_path / "client" / "admin.key",
-                                  "--ca", tmp_path / "client" / "ca.crt").stdout
+    issued = {f"WEIR_{name}": str(tmp_path / "client" / file) for name, file in (("CERT", "admin.crt"), ("KEY", "admin.key"), ("CA", "ca.crt"))}
+    assert "later" in started.run("weirctl", "stream", "list", env=started.env | issued).stdout
 
 
 def test_chart(started, store, tmp_path):

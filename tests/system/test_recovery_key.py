@@ -12,6 +12,7 @@ import pytest
 from botocore.config import Config
 from harness import Cluster, wait_for
 from harness.base import LOCAL, need_program, patient
+from harness.clients import Administrator, policy
 from harness.two_sites import TwoSites
 from old_programs import programs_of, releases
 
@@ -126,10 +127,9 @@ def test_mistakes_are_refused_and_a_lost_object_returns(bin_dir, tmp_path):
         me.run("weirctl certificates 10.0.0.1 --out foreign")
         assert "not among" in me.run("weirctl archive set --ca-dir foreign/authority", cluster, fails=True)
         assert "differs" in me.fetch("first.key", "foreign/authority", fails=True)
-        me.run("weirctl iam attach user AdministratorAccess", cluster)
-        user = f"--cert {cluster.dir}/certs/user.crt --key {cluster.dir}/certs/user.key"
-        wait_for("it may change the archive", 30, lambda: not cluster.run(*f"weirctl archive set --keep 2d {user}".split(), check=False).returncode)
-        assert "administrator" in me.run(f"weirctl archive set --recovery-key {public} {user}", cluster, fails=True)
+        user = Administrator(cluster).user(policy("*"))
+        wait_for("it may change the archive", 30, lambda: not user.run("weirctl", "archive", "set", "--keep", "2d", check=False).returncode)
+        assert "administrator" in user.run("weirctl", "archive", "set", "--recovery-key", public, check=False).stderr
         shutil.copy(pathlib.Path(cluster.dir, "certs", "ca.crt"), tmp_path)
         assert "--no-ca" in me.run(f"weirctl archive set --recovery-key {public} --ca ca.crt", cluster, fails=True)
         before = cluster.json("weirctl", "archive", "status")["recovery_key"]
