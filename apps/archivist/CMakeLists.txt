@@ -6,7 +6,7 @@ weir_library(archivist_core
     LINK archive proto_wire base)
 weir_library(archivist_cache SOURCES server/cache.c LINK base)
 weir_program(weir-archivist
-    SOURCES server/brokers.c server/encryption.c server/fetch_files.c server/fetch_keys.c server/fetch_options.c server/fetch_state.c server/lane.c server/main.c server/presence.c server/recovery.c
+    SOURCES server/audit.c server/brokers.c server/encryption.c server/fetch_files.c server/fetch_keys.c server/fetch_options.c server/fetch_state.c server/lane.c server/main.c server/presence.c server/recovery.c
             server/rounds.c server/serve.c server/shards.c server/store.c server/sync.c
             server/compare_states.c server/cuts.c server/lines.c server/state.c
             server/handover.c server/site.c server/spool.c server/standby.c server/standby_stage.c server/standby_store.c server/upkeep.c

@@ -27,7 +27,7 @@ weir_library(client_program
             archive/change.c archive/recovery_key.c archive/recover.c archive/show.c archive/skip.c site/lost.c site/lost_topics.c site/drill.c site/start.c site/status.c site/switch.c console/console.c health/health.c health/acknowledge.c
             login/browser.c login/device.c login/exchange.c login/https.c login/provider.c login/saved.c profile/file.c iam/login.c
             iam/certificate.c iam/endpoint.c iam/iam.c iam/iam_account.c iam/iam_audit.c iam/iam_import.c iam/iam_test.c iam/iam_words.c
-            iam/audit_events.c iam/iam_providers.c iam/iam_review.c iam/keyring.c iam/keys.c iam/team_policy.c
+            iam/audit_archived.c iam/audit_events.c iam/iam_providers.c iam/iam_review.c iam/keyring.c iam/keys.c iam/team_policy.c
             data/bench.c data/bench_get.c data/bench_put.c data/child.c data/consume.c data/consume_exec.c data/get.c
             data/decoder.c data/pick.c data/print.c data/input.c data/file_input.c data/put.c data/range.c data/tail.c data/dev.c data/worker.c
             queue/admin.c queue/bench.c queue/describe.c queue/inspect.c queue/ledgers.c queue/print.c queue/receive.c

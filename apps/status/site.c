@@ -222,16 +222,6 @@ void judge_site(struct judge *judge, const Weir__ArchiveStatus *status)
             "weirctl archive restore status lists them; tell their owners, then weirctl acknowledge restore",
             "these were not archived, and came back empty in the restore: %s", text);
     }
-    site_holdings_text(status->left_out, text);
-    if (text[0] != '\0') {
-        judge_add(
-            judge, ABOUT(CODE(archive_incomplete), "cluster", "", "weirctl archive status"),
-            WARNING,
-            status->left_out->n_streams == 0 && status->left_out->internal_streams > 0
-                ? "weirctl archive set --all --allow-clear: SQL's positions and last errors are never encrypted, and an error can quote a record"
-                : "encrypt them, or weirctl archive set --all --allow-clear; to leave a stream out: weirctl stream archive STREAM --off",
-            "the archive is to have everything, but a restore would not bring back %s", text);
-    }
     if (status->watch_left_ms > 0) {
         judge_duration(status->watch_left_ms + 999, text);
         judge_add(

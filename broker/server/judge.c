@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/audit_stream.h"
 #include "base/stream_name.h"
 #include "broker/server/doubts.h"
 #include "broker/server/health.h"
@@ -278,6 +279,10 @@ static bool allows_on_shard(const struct judge *j, struct session_call *call, en
         char why[RIGHTS_TEXT_BYTES];
         enum status status = decide_on_store(j, call, stream, false, why);
         return status == STATUS_OK || reject(call, status, why);
+    }
+    if (stream_is_of_audit(stream->name) &&
+        (call->method == RPC_READ || call->method == RPC_RESOLVE)) {
+        return allows(j, call, ACCESS_weir_ReadAudit, &access_cluster);
     }
     const struct access_resource resource = access_stream(stream->name, stream->attributes);
     return allows(j, call, rule, &resource);

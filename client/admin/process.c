@@ -129,6 +129,8 @@ static void take_coverage(struct audit_coverage *out, const Weir__AuditCoverage 
     (void)snprintf(out->kept_since, sizeof(out->kept_since), "%s", in->kept_since);
     (void)snprintf(out->cut_at, sizeof(out->cut_at), "%s", in->cut_at);
     (void)snprintf(out->gap_at, sizeof(out->gap_at), "%s", in->gap_at);
+    out->end_file = in->end_file;
+    out->end_offset = in->end_offset;
 }
 
 static bool take_log(struct weir_process_answer *out, struct audit_coverage *coverage,
@@ -248,8 +250,8 @@ static void replied(struct session_request *request, const struct session_reply 
     } else {
         fail(ask, STATUS_INTERNAL, "its answer is malformed, or memory ran out");
     }
-    if (ask->metrics.summary && ask->answer->ready && ask->answer->error.status == WEIR_OK &&
-        !ask->line->client->closing) {
+    bool asks_again = ask->audit.copies || (ask->metrics.summary && ask->answer->ready);
+    if (asks_again && ask->answer->error.status == WEIR_OK && !ask->line->client->closing) {
         keep_line(ask->line);
         over(ask->all);
     } else {
@@ -427,6 +429,8 @@ enum weir_status admin_search_audit(struct weir_client *client, const struct wei
     }
     for (size_t i = 0; status == STATUS_OK && query != NULL && i < count; i++) {
         all.asks[i].audit = *query;
+        all.asks[i].audit.copied_file = coverage[i].end_file;
+        all.asks[i].audit.copied_offset = coverage[i].end_offset;
         all.asks[i].coverage = &coverage[i];
     }
     all.mail.run = begin;

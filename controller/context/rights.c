@@ -4,6 +4,7 @@
 
 #include "base/arena.h"
 #include "base/array.h"
+#include "base/audit_stream.h"
 #include "base/cleanup.h"
 #include "base/rejected_stream.h"
 #include "base/stream_name.h"
@@ -280,6 +281,9 @@ bool rights_see(struct controller *c, const struct session_call *call, const cha
     }
     if (call->caller.role != RPC_ROLE_USER) {
         return true;
+    }
+    if (stream_is_of_audit(stream)) {
+        return rights_probe(c, call, ACCESS_weir_ReadAudit, access_cluster);
     }
     attributes = attributes != NULL ? attributes : rights_stream(c, stream).stream;
     if (attributes != NULL && stream_is_of_rejected(stream)) {

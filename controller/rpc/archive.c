@@ -4,12 +4,15 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include <stdio.h>
+
 #include "controller/active/archive/archive.h"
 #include "controller/active/keys/keys.h"
 #include "controller/active/queues/queues.h"
 #include "controller/active/site/site.h"
 #include "controller/rpc/internal.h"
 #include "lib/iam/rights/resource.h"
+#include "proto/schema/command_version.h"
 
 /* Slashes at the ends do not count. */
 static bool names_other(const char *given, const char *old)
@@ -111,6 +114,23 @@ static enum status check(struct controller *c, const Weir__ArchiveControl *in,
                                                             : STATUS_OK;
 }
 
+/* Ahead of the call's own command, so it is stored when that is answered. */
+static void note_exception(struct controller *c, const struct db_stream *stream)
+{
+    static char kind[] = ARCHIVE_EXCEPTION_KIND;
+    char name[16];
+    (void)snprintf(name, sizeof(name), "%u", stream->id);
+    Weir__Definition row = WEIR__DEFINITION__INIT;
+    Weir__DefinitionControl control = WEIR__DEFINITION_CONTROL__INIT;
+    Weir__CmdDefinition body = WEIR__CMD_DEFINITION__INIT;
+    row.kind = kind;
+    row.name = name;
+    control.action = WEIR__DEFINITION_CONTROL__ACTION__CREATE;
+    control.definition = &row;
+    body.control = &control;
+    command_of_ours(c, &COMMAND(DEFINITION, definition, &body), 1);
+}
+
 void handle_archive_control(struct controller *c, struct session_call *call,
                             Weir__ArchiveControl *in)
 {
@@ -131,11 +151,16 @@ void handle_archive_control(struct controller *c, struct session_call *call,
     const struct db_stream *stream = watch_stream_find(c->watch, in->stream);
     const Weir__ArchiveSettings *set = watch_settings(c->watch)->archive;
     if (in->action == WEIR__ARCHIVE_CONTROL__ACTION__STREAM_ON && !in->allow_clear &&
-        stream != NULL && (set == NULL || !set->allows_clear) && ring_finds_plaintext(c, stream)) {
+        stream != NULL && !archive_takes_plaintext(set) && ring_finds_plaintext(c, stream)) {
         session_reply_error(
             call, STATUS_INVALID, NULL,
             "the stream has records from before it was encrypted, which would be in plaintext in the object store: wait until they expire, or pass --allow-clear");
         return;
+    }
+    if (in->action == WEIR__ARCHIVE_CONTROL__ACTION__STREAM_OFF && stream != NULL &&
+        !stream_is_hidden(stream->name) && set != NULL && !set->covers_all &&
+        watch_settings(c->watch)->command_version < COMMAND_VERSION_9) {
+        note_exception(c, stream);
     }
     if (in->action == WEIR__ARCHIVE_CONTROL__ACTION__ADOPT && in->accept_loss) {
         archive_override_others(c);

@@ -7,6 +7,7 @@
 #include "lib/kafka_topic/settings.h"
 #include "lib/team/stream_limits.h"
 #include "lib/team/team.h"
+#include "proto/schema/command_version.h"
 
 bool judge_create_stream(struct judgment *j, const Weir__CreateStream *in)
 {
@@ -248,7 +249,9 @@ static bool allows_coverage(struct judgment *j, const Weir__ArchiveControl *in)
                           access_cluster) &&
                allows_affecting_all(j);
     }
-    if (in->settings == NULL || !in->settings->covers_all) {
+    const Weir__ClusterSettings *settings = watch_settings(j->c->watch);
+    bool is_default = settings->archive == NULL && settings->command_version >= COMMAND_VERSION_9;
+    if (in->settings == NULL || !(in->settings->covers_all || is_default)) {
         return true;
     }
     bool is_allowed = judge_rule(j,

@@ -16,6 +16,7 @@
 #include "base/metrics.h"
 #include "base/minmax.h"
 #include "base/trace.h"
+#include "lib/process/audit_copy.h"
 #include "proto/schema/audit_line.h"
 
 enum {
@@ -37,6 +38,7 @@ struct question {
     Weir__AuditQuery *query;
     struct buf lines;
     char kept_since[TIME_BYTES], cut_at[TIME_BYTES], gap_at[TIME_BYTES]; /* AuditCoverage */
+    struct audit_position end;
     enum status status;
 };
 
@@ -66,6 +68,7 @@ struct audit {
     struct buf taken;
     /* When the files, or standard output, last lost a line, if none says so there yet; or "". */
     char gap_at[TIME_BYTES], unprinted_at[TIME_BYTES];
+    char flooded_at[TIME_BYTES]; /* when refused.log last got a line, if the copy does not say so */
     bool to_stdout;
 };
 
@@ -163,6 +166,9 @@ static bool write_line(struct audit *a, struct bytes line)
     }
     if (series->fd < 0 && !open_file(a, series)) {
         return false;
+    }
+    if (series == &a->flood) {
+        raise_time(a->flooded_at, audit_time(line));
     }
     series->refused += is_refusal ? line.size : 0;
     bool is_torn = series->is_torn;
@@ -367,8 +373,38 @@ static void read_series(struct audit *a, struct question *q, const struct series
     buf_release(&all.lines);
 }
 
+/* The copy has no refused.log, so that a flood cannot push other lines out of it. A line marks what
+ * it lacks. */
+static void answer_copier(struct audit *a, struct question *q)
+{
+    char paths[AUDIT_FILES][PATH_BYTES + NAME_BYTES], line[GAP_LINE_BYTES], gap_at[TIME_BYTES];
+    struct audit_files files = {.directory = a->directory};
+    for (unsigned i = 0; i < AUDIT_FILES; i++) {
+        path_of(a, &a->main, AUDIT_FILES - 1 - i, paths[i]);
+        files.paths[i] = paths[i];
+    }
+    bool has_skipped = false;
+    q->end = (struct audit_position){q->query->copied_file, q->query->copied_offset};
+    if (q->end.file != 0) {
+        a->flooded_at[0] = '\0';
+    }
+    q->status = audit_copy_next(&files, &q->end, &q->lines, &has_skipped);
+    copy_time(gap_at, bytes_of_string(a->flooded_at));
+    if (has_skipped) {
+        raise_time(gap_at, audit_time(buf_bytes(&q->lines)));
+    }
+    if (q->status == STATUS_OK && gap_at[0] != '\0') {
+        const struct bytes gap = gap_line("", gap_at, line);
+        q->status = buf_append(&q->lines, gap.data, gap.size);
+    }
+}
+
 static void answer(struct audit *a, struct question *q)
 {
+    if (q->query->copies) {
+        answer_copier(a, q);
+        return;
+    }
     if (!q->query->changes) {
         read_series(a, q, &a->flood, AUDIT_ANSWER_BYTES / 4);
     }
@@ -393,6 +429,8 @@ static void answered(struct net_mail *mail)
     coverage.kept_since = q->kept_since;
     coverage.cut_at = q->cut_at;
     coverage.gap_at = q->gap_at;
+    coverage.end_file = q->end.file;
+    coverage.end_offset = q->end.offset;
     name.coverage = &coverage;
     if (q->status == STATUS_OK) {
         session_reply(q->call, (struct session_payload){
@@ -414,6 +452,12 @@ void audit_called(struct audit *a, const char *process, struct session_call *cal
                             a == NULL ? "this process has no audit log"
                                       : "AUDIT_LOG: the message cannot be decoded");
         free(q);
+        return;
+    }
+    if (q->query->copies != (call->caller.role == RPC_ROLE_WORKER)) {
+        session_reply_error(call, STATUS_DENIED, NULL,
+                            "only workers copy the audit log, and they cannot search it");
+        question_free(q);
         return;
     }
     q->call = call;

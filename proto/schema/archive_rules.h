@@ -32,13 +32,24 @@ static inline const Weir__ArchiveKey *archive_find_key(const Weir__ArchiveSettin
 /* A100: a recovery key's public half is this, 64 hexadecimal digits, and 8 more that detect a typing error. */
 #define RECOVERY_PUBLIC_PREFIX "weir-public-"
 
-/* A50: the stream is not archived, and `archive set --all` asks for it. */
+/* Before version 9 of commands, only a stream under `covers_all` can be marked as excepted. For others
+ * a definition of this kind says so, whose name is the stream's id. Finishing the upgrade turns it into
+ * the mark. */
+#define ARCHIVE_EXCEPTION_KIND "archive-exception"
+
+/* Streams with plaintext may be archived: the store cannot read them, or the operator allows it. */
+static inline bool archive_takes_plaintext(const Weir__ArchiveSettings *archive)
+{
+    return archive_is_encrypted(archive) || (archive != NULL && archive->allows_clear);
+}
+
+/* A50: the stream is not archived, and the archive is to have it. */
 static inline bool archive_would_cover(const Weir__ArchiveSettings *archive,
                                        const Weir__StreamAttributes *stream)
 {
     return archive != NULL && archive->covers_all && stream->archive_local_s == 0 &&
            !stream->archive_is_off && !stream->lacks_archive &&
-           (stream->encrypted || archive->allows_clear);
+           (stream->encrypted || archive_takes_plaintext(archive));
 }
 
 /* It uses a setting that release 1.2 lacked, so it may rely on more: on a store that lets it list the

@@ -33,9 +33,10 @@ Row = collections.namedtuple("Row", "shard sequence_number data")  # a record as
 
 
 @contextlib.contextmanager
-def archived(bin_dir, kind="", lag="1s", keep="2s", settings=(), direct=False, **options):
+def archived(bin_dir, kind="", lag="1s", keep="2s", settings=(), direct=False, covers_all=False, **options):
     """An Archive in a store of this kind: folder (the default), minio or garage. `options` are those of Cluster. An S3 store has
-    fixed ports, so the program calls with_boto3() first, and has one at a time. With `direct`, workers bypass the proxy."""
+    fixed ports, so the program calls with_boto3() first, and has one at a time. With `direct`, workers bypass the proxy.
+    Without `covers_all` it has only the streams that are named, as has every archive of a release before 1.3."""
     options = {"controllers": 1, "deliveries": 0, "analysts": 0, **options}
     with contextlib.ExitStack() as stack:
         store = None if kind in ("", "folder") else stack.enter_context(contextlib.closing(start_store(kind)))
@@ -44,7 +45,9 @@ def archived(bin_dir, kind="", lag="1s", keep="2s", settings=(), direct=False, *
         if store:
             store.define(cluster, port=store.port if direct else way.port)
         archive = Archive(cluster, store or Folder(cluster), way)
-        cluster.run("weirctl", "archive", "set", "--target", "lake", *archive.store.bucket, "--prefix", PREFIX, "--lag", lag, "--keep", keep)
+        is_named = not covers_all and "--no-all" in cluster.run("weirctl", "archive", "set", "--help").stdout
+        cluster.run("weirctl", "archive", "set", *["--no-all"] * is_named, "--target", "lake", *archive.store.bucket,
+                    "--prefix", PREFIX, "--lag", lag, "--keep", keep)
         yield archive
         cluster.no_reports()
 

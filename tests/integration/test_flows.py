@@ -129,7 +129,7 @@ def test_stuck_flows_are_named_to_those_who_may_see_them(rig, subscribers):
         try:
             wanted = {"app/stopped": "unattended", "app/blocked": "stalled", "delivery/files": "failing", "delivery/of-queue": "stalled",
                       "delivery/of-stream": "stalled", "sql/revenue": "failing", "subscription/news": "stalled",
-                      "subscription/typo": "dropping", "archive/": "failing", "archive/orders": "stalled"}
+                      "subscription/typo": "dropping", "archive/": "failing"}
             rig.wait_states(wanted, lambda: sns.publish(TopicArn=typo, Message="lost"))
             user = rig.admin.user(policy("weir:DescribeCluster"), policy("firehose:Describe*", "arn:aws:firehose:*:*:deliverystream/files"))
             for caller, visible in ((rig.admin, set(wanted)), (user, {"delivery/files", "archive/"})):

@@ -1,4 +1,4 @@
-"""`archive set --all`: what it covers, and what becomes of queues and topics in a restore. test_everything.py loses a site under load."""
+"""An archive of everything: what it covers, and what becomes of queues and topics in a restore. test_everything.py loses a site under load."""
 import contextlib
 import functools
 import json
@@ -20,11 +20,8 @@ BODY = "x" * 20000
 
 @pytest.fixture
 def start(bin_dir):
-    def begin(*options, **more):
-        archive = stack.enter_context(archived(bin_dir, STORE, **{"keep": "24h", **more}))
-        if options:
-            ctl(archive, "archive set " + " ".join(options))
-        return archive
+    def begin(**more):
+        return stack.enter_context(archived(bin_dir, STORE, **{"keep": "24h", "covers_all": True, **more}))
     with contextlib.ExitStack() as stack:
         yield begin
 
@@ -98,7 +95,7 @@ class Queue:
 
 
 def test_what_is_covered(start):
-    archive = start()
+    archive = start(covers_all=False)
     cluster = archive.cluster
     for name in "before", "named":
         cluster.create(name, 1)
@@ -108,23 +105,13 @@ def test_what_is_covered(start):
     wait_safe(archive)
     assert not is_archived(archive, "before")
     assert len({name.split("/")[3] for name in archive.store.sizes(PREFIX) if name.endswith((".piece", ".head"))}) <= 1
-    assert "needs --all" in refusal(archive, "archive set --allow-clear")
 
     ctl(archive, "archive set --all")
-    cluster.run("weir", "put", "before", stdin="plaintext\n")
-    cluster.create("secret", 1)
-    assert not is_archived(archive, "secret")
-    for name in "before", "secret":
-        cluster.run("weirctl", "stream", "encrypt", name)
-    archive.wait("the stream that has no plaintext is archived", lambda: is_archived(archive, "secret"))
-    assert not is_archived(archive, "before")
-
-    cluster.create("excepted", 1)
-    ctl(archive, "stream archive excepted --off")
-    ctl(archive, "archive set --all --allow-clear")
+    for name in "secret", "excepted":
+        cluster.create(name, 1)
+        ctl(archive, f"stream archive {name} --off")
     cluster.create("later", 1)
-    ctl(archive, "stream archive secret --off")
-    ctl(archive, "archive set --all --allow-clear")
+    ctl(archive, "archive set --all")
     assert [name for name in ("before", "secret", "excepted", "later") if is_archived(archive, name)] == ["before", "later"]
     ctl(archive, "stream archive excepted")
     assert is_archived(archive, "excepted")
@@ -137,7 +124,7 @@ def test_what_is_covered(start):
 
 
 def test_messages_come_back(start):
-    archive = start("--all", "--allow-clear", deliveries=1)
+    archive = start(deliveries=1)
     key = ctl(archive, "keyring create")["id"]
     plain, fifo, secret = Queue(archive, "plain"), Queue(archive, "steps.fifo"), Queue(archive, "secret", KmsMasterKeyId=key)
     copies, sns = Queue(archive, "copies"), Administrator(archive.cluster).sns
@@ -171,7 +158,7 @@ def test_messages_come_back(start):
 
 
 def test_only_old_messages_wait_for_the_store_until_they_are_carried_back(start):
-    archive = start("--all", settings=(*SMALL_SEGMENTS, "copy-bandwidth=1MiB"))
+    archive = start(settings=(*SMALL_SEGMENTS, "copy-bandwidth=1MiB"))
     old = Queue(archive, "old")
     other = next(queue for queue in (Queue(archive, f"other-{i}") for i in range(20)) if queue.ledger == old.ledger)
     old.send(range(1000), BODY)
@@ -200,7 +187,7 @@ def test_only_old_messages_wait_for_the_store_until_they_are_carried_back(start)
 
 
 def test_the_archive_of_a_ledger_follows_its_floor(start):
-    archive = start("--all", settings=SMALL_SEGMENTS, keep="2s")
+    archive = start(settings=SMALL_SEGMENTS, keep="2s")
     queue = Queue(archive, "jobs")
     archive.cluster.run("weir", "queue", "update", "jobs", "--keep", "0")
     queue.send([0])
@@ -226,7 +213,7 @@ def test_the_archive_of_a_ledger_follows_its_floor(start):
 def test_a_retention_by_size_drops_only_what_is_archived(start):
     def first():
         return int(archive.cluster.run("weir", "get", "s", "--quiet", "--count", "1").stdout.split()[0])
-    archive = start("--all", "--allow-clear", settings=("limit-write-bytes=0",))
+    archive = start(settings=("limit-write-bytes=0",))
     archive.cluster.create("s", 1)
     archive.cluster.run("weirctl", "stream", "retention-size", "s", "1MiB")
     wait_safe(archive)
@@ -245,7 +232,7 @@ def test_a_retention_by_size_drops_only_what_is_archived(start):
 
 
 def test_a_ledger_without_a_survivor_continues_from_the_archive(start):
-    archive = start("--all")
+    archive = start()
     queue = Queue(archive, "jobs")
     queue.send(range(20))
     deleted = queue.take(5)
@@ -261,25 +248,12 @@ def test_a_ledger_without_a_survivor_continues_from_the_archive(start):
     assert sorted(queue.take(15) + deleted) == list(range(20))
 
 
-def test_health_says_what_the_state_of_sql_needs(start, tmp_path):
-    archive = start("--all", analysts=1)
-    for name in "items", "copies":
-        archive.cluster.create(name, 1)
-        archive.cluster.run("weirctl", "stream", "encrypt", name)
-    (code := tmp_path / "copy.sql").write_text("CREATE TABLE items (n BIGINT); CREATE TABLE copies (n BIGINT); INSERT INTO copies SELECT n FROM items;")
-    archive.cluster.run("weirctl", "sql", "create", "copy", str(code))
-    advice = "weirctl archive set --all --allow-clear"
-    archive.wait("the advice can be followed", lambda: archive.findings().get("archive_incomplete", {}).get("what_to_do", "").startswith(advice))
-    archive.cluster.run(*advice.split())
-    archive.wait_healthy()
-
-
 def test_sql_goes_on_from_its_state(start):
     """Its input is left out, so nothing could rebuild the total."""
     def last_total():
         rows = cluster.run("weir", "get", "totals", "--quiet").stdout.splitlines()
         return rows and json.loads(rows[-1])["total"]
-    archive = start("--all", "--allow-clear", analysts=1)
+    archive = start(analysts=1)
     cluster, code = archive.cluster, pathlib.Path(archive.cluster.dir, "totals.sql")
     cluster.configure("analyst-1", "snapshot-interval = 1s")
     for name in "items", "totals":
@@ -302,7 +276,7 @@ def test_sql_goes_on_from_its_state(start):
 
 def test_restored_controllers_go_on_archiving_queues(start):
     """One ledger is older than their backup, and one is newer."""
-    archive = start("--all")
+    archive = start()
     cluster, old = archive.cluster, Queue(archive, "old")
     old.send(range(5))
     wait_safe(archive)
@@ -331,7 +305,7 @@ def test_restored_controllers_go_on_archiving_queues(start):
 def test_a_low_disk_does_not_wait_for_the_store(start, tmp_path):
     def log_start():
         return min((int(pathlib.Path(path).stem) for path in archive.cluster.paths("broker-1", "shards/*/*.log")), default=0)
-    archive = start("--all", settings=(*SMALL_SEGMENTS, f"disk-reserve={shutil.disk_usage(tmp_path).free * 4 // 5 >> 20}MiB"))
+    archive = start(settings=(*SMALL_SEGMENTS, f"disk-reserve={shutil.disk_usage(tmp_path).free * 4 // 5 >> 20}MiB"))
     queue = Queue(archive, "jobs")
     queue.send([0], DelaySeconds=20)
     wait_safe(archive)
@@ -349,14 +323,14 @@ def test_a_low_disk_does_not_wait_for_the_store(start, tmp_path):
 
 
 def test_it_needs_permissions_on_all_streams(start):
-    archive = start()
+    archive = start(covers_all=False)
     archive.cluster.create("private", 1)
     admin = Administrator(archive.cluster)
     for resource in "private", "*":
         user = admin.user(policy("*"), policy("kinesis:StopStreamEncryption", f"arn:aws:kinesis:*:*:stream/{resource}", "Deny"))
         archive.wait("the user is known", lambda user=user: user.run("weirctl", "archive", "set", "--all", check=False).returncode == 0)
         assert "StopStreamEncryption" in user.run("weirctl", "archive", "set", "--all", "--allow-clear", check=False).stderr
-    assert not is_archived(archive, "private")
+    assert not ctl(archive, "stream describe private")["archive_plaintext"]
 
 
 def give_up_damage(archive, queue):
@@ -366,7 +340,7 @@ def give_up_damage(archive, queue):
 
 @pytest.mark.folder
 def test_a_ledger_whose_first_upload_had_not_ended_can_be_given_up(start):
-    archive = start(settings=SMALL_SEGMENTS)
+    archive = start(covers_all=False, settings=SMALL_SEGMENTS)
     queue = Queue(archive, "jobs")
     archive.cluster.run("weir", "queue", "update", "jobs", "--keep", "0")
     for first in range(0, 200, 50):
@@ -388,7 +362,7 @@ def test_a_ledger_whose_first_upload_had_not_ended_can_be_given_up(start):
 
 
 def test_only_the_messages_of_a_lost_piece_are_lost(start):
-    archive = start("--all", settings=SMALL_SEGMENTS)
+    archive = start(settings=SMALL_SEGMENTS)
     queue = Queue(archive, "jobs")
     ledger = queue.ledger
     for first in range(0, 300, 100):

@@ -116,9 +116,9 @@ def test_a_retry_does_not_pass_to_a_new_delivery_of_the_same_name(own_cluster, t
 
 @pytest.mark.parametrize("covers_all", [True, False])
 def test_a_restored_store_has_its_records_or_says_that_they_are_lost(bin_dir, covers_all):
-    with archived(bin_dir, keep="24h", analysts=1) as archive:
+    with archived(bin_dir, keep="24h", analysts=1, covers_all=covers_all) as archive:
         cluster, name = archive.cluster, start(archive.cluster, "orders")
-        cluster.run("weirctl", *(("archive", "set", "--all") if covers_all else ("stream", "archive", name)), "--allow-clear")
+        cluster.run("weirctl", "stream", "archive", name)
         reject(cluster, name, "early", "before")
         poll("they are counted", 60, lambda: counts_of(cluster, f"sql/{name}")["rejected"] == 2)
         wait_safe(archive)

@@ -689,7 +689,7 @@ def test_readers_wait_for_an_archive_that_the_backup_does_not_know(archive, befo
     cluster.create("orders", 1)
     ctl(archive, f"archive {before}")
     ctl(archive, f"controller backup --out {state_of(archive)}")
-    cluster.run("weirctl", "archive", "set", "--target", "lake", *archive.store.bucket, "--prefix", PREFIX, "--lag", "1s")
+    cluster.run("weirctl", "archive", "set", "--no-all", "--target", "lake", *archive.store.bucket, "--prefix", PREFIX, "--lag", "1s")
     ctl(archive, "stream archive orders --local 5s --allow-clear")
     records = Records(archive, "orders")
     records.put(100)

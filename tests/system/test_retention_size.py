@@ -60,7 +60,7 @@ def test_the_newest_records_stay(cluster, admin, stream):
 @pytest.mark.main
 def test_it_excludes_the_archive(cluster, stream, tmp_path):
     cluster.run("weirctl", "delivery", "target", "create", "store", "--folder", tmp_path)
-    cluster.run("weirctl", "archive", "set", "--target", "store")
+    cluster.run("weirctl", "archive", "set", "--target", "store", "--no-all")
     archive = "weirctl", "stream", "archive", stream, "--allow-clear"
     assert "is retained by size" in cluster.run(*archive, check=False).stderr
     set_size(cluster, stream, "none")

@@ -393,7 +393,7 @@ def test_a_key_that_may_not_list_the_claims_still_archives(bin_dir):
     with Subscriber(respond) as server, Cluster(bin_dir, controllers=1, deliveries=0, analysts=0) as cluster:
         archive = Archive(cluster, store, None)
         ctl(archive, f"delivery target create lake --s3 http://127.0.0.1:{server.server_port} --region us-east-1 --path-style")
-        ctl(archive, "archive set --target lake --bucket cold --lag 1s")
+        ctl(archive, "archive set --target lake --bucket cold --lag 1s --no-all")
         archive.create("orders")
         put(archive, "orders", "saved\n")
         wait_safe(archive)

@@ -13,7 +13,7 @@ import botocore.auth
 import botocore.awsrequest
 import botocore.credentials
 import pytest
-from harness import error_of, unique, wait_for
+from harness import unique, wait_for
 from harness.store import Store
 from harness.subscriber import Subscriber
 from markdown import section
@@ -80,7 +80,7 @@ def cloud(cluster):
                     env=dict(cluster.env, AWS_ACCESS_KEY_ID="old", AWS_SECRET_ACCESS_KEY="old"))
         for verb, name in ("update", "lake"), ("create", "archive"):
             cluster.run("weirctl", "delivery", "target", verb, name, "--s3", cloud.url, "--worker-credentials")
-        cluster.run("weirctl", "archive", "set", "--target", "archive", "--bucket", "archive", "--lag", "1s")
+        cluster.run("weirctl", "archive", "set", "--no-all", "--target", "archive", "--bucket", "archive", "--lag", "1s")
         yield cloud
 
 
@@ -135,27 +135,6 @@ def test_credentials_are_for_one_name_and_address(cluster, cloud, subscriber):
         cluster.run("weirctl", "delivery", "delete", delivery)
     assert not subscriber.requests and not cloud.store.bodies("from-other")
     cluster.run("weirctl", "delivery", "target", "update", "lake", "--s3", cloud.url, "--worker-credentials")
-
-
-def test_plaintext_reaches_the_store_only_if_allowed(cluster, admin, cloud):
-    stream, early = new_stream(cluster), new_stream(cluster)
-    put(admin, early)
-    for verb in "encrypt", "decrypt":
-        cluster.run("weirctl", "stream", verb, stream)
-    data = put(admin, stream)
-    for verb in "encrypt", "archive":
-        cluster.run("weirctl", "stream", verb, stream)
-    stop = {"StreamName": stream, "EncryptionType": "KMS", "KeyId": "alias/aws/kinesis"}
-    assert error_of(admin.kinesis.stop_stream_encryption, **stop) == "InvalidArgumentException"
-    advice = f"weirctl stream archive {stream} --allow-clear"
-    assert advice in health_with(cluster, "plaintext is held back")
-    assert not cloud.has("archive", data)
-    cluster.run(*advice.split())
-    wait_for("the upload", 90, lambda: cloud.has("archive", data))
-    admin.kinesis.stop_stream_encryption(**stop)
-
-    cluster.run("weirctl", "stream", "encrypt", early)
-    assert "before it was encrypted" in cluster.run("weirctl", "stream", "archive", early, check=False).stderr
 
 
 def test_rejected_credentials_are_renewed_early(cluster, admin, cloud):

@@ -103,6 +103,7 @@ static enum status fetch(void *context, uint64_t shard, uint32_t replica, uint64
     read.shard = shard;
     read.offset = offset;
     read.max_bytes = max_bytes;
+    read.is_encrypted_upload = ((const struct lane *)context)->job_is_encrypted;
     struct replica_call call = {.shard = shard,
                                 .replica = replica,
                                 .method = RPC_ARCHIVE_FETCH,

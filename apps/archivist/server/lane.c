@@ -119,6 +119,7 @@ bool lane_begin(struct lane *lane, const struct slot *slot, struct archive_job *
         lane->location_version = worker->location_version;
     }
     lane->line = worker->view.line;
+    lane->job_is_encrypted = worker->view.is_encrypted;
     *out = (struct archive_job){.io = &lane->io, .view = worker->view};
     out->view.old_lines = memcpy(lane->old_lines, worker->old_lines,
                                  worker->view.old_line_count * sizeof(*worker->old_lines));

@@ -257,6 +257,7 @@ static void take_cuts(struct worker *worker, const Weir__ArchiveSettings *in,
 {
     struct archive_view *view = &worker->view;
     worker->writes_cuts = in->covers_all;
+    worker->audit_stream = in->covers_all ? in->audit_stream : 0;
     worker->site.may_lack_claims = reply->settings != NULL && !archive_needs_claims(in);
     bool holds = in->line == view->line && view->cut_ms <= reply->time_ms;
     view->cut_ms = max_u64(holds ? view->cut_ms : 0, reply->cut_ms);
@@ -486,6 +487,7 @@ static void start_lanes(struct worker *worker)
                  {site_watch, 1},
                  {rounds_pack, 1},
                  {upkeep_run, 1},
+                 {audit_copy_run, 1},
                  {shards_upload, uploaders},
                  {shards_sweep, 1},
                  {serve_reads, READERS},

@@ -9,6 +9,7 @@
  *     upkeep.c   one that checks, joins and deletes them
  *     state.c    one for the controllers' state
  *     cuts.c     one for cuts
+ *     audit.c    one that copies the audit logs into a stream
  *     lines.c    one that watches the lines of other clusters
  *     site.c     one that looks for their claims
  *     standby.c  one for the reports of sites, and for all that a standby does in the store
@@ -45,7 +46,7 @@ enum {
     STATE_EVERY_LAGS = 5,  /* a state is uploaded at least so often */
     STATE_HELD_MS = 10000, /* and may always wait so long for its records */
     EARLY_MS_MAX = 2000,
-    LANES_MAX = 8 + RESTORERS + READERS + PREFETCHERS + UPLOADERS_MAX,
+    LANES_MAX = 9 + RESTORERS + READERS + PREFETCHERS + UPLOADERS_MAX,
     ROOT_BYTES = ARCHIVE_PREFIX_MAX + CLUSTER_ID_TEXT_BYTES + 2,
     STORE_KEY_BYTES = ROOT_BYTES + ARCHIVE_NAME_BYTES,
     UNREAD_MAX = 64,
@@ -183,7 +184,8 @@ struct worker {
     Weir__ArchivedState state;
     uint64_t applied_index, needed_index, stored_index;
     bool writes_cuts;
-    uint64_t flush_ms; /* a state or a cut waits for the records from before; 0: none does */
+    uint32_t audit_stream; /* 0: the audit logs are not copied */
+    uint64_t flush_ms;     /* a state or a cut waits for the records from before; 0: none does */
     uint64_t flushed_ms, unstuck_ms; /* those that are there; the same without stuck shards */
     uint32_t flush_waiters;
     uint64_t cut_began_ms; /* steady: of the last cut that this worker has begun and not failed */
@@ -236,6 +238,7 @@ struct lane {
     uint64_t location_version, line;
     struct spool *spool;    /* the worker's, while it restores a shard */
     bool follows_encrypted; /* of a standby: the primary encrypts its objects */
+    bool job_is_encrypted;  /* all objects of its current job are */
     bool was_denied;        /* by a broker, during the current upload */
     uint64_t look_due_ms;   /* steady: when its repair next lets the shard upload; 0: not set yet */
     uint64_t old_lines[OLD_LINES_MAX];
@@ -370,6 +373,10 @@ uint64_t rounds_oldest_needed(const struct worker *worker);
 /* ---- upkeep.c ---- */
 
 void upkeep_run(struct lane *lane);
+
+/* ---- audit.c ---- */
+
+void audit_copy_run(struct lane *lane);
 
 /* ---- spool.c: without the lock ---- */
 

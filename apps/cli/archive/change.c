@@ -52,10 +52,10 @@ static void read_coverage(struct values *values, struct weir_archive_change *cha
     change->allow_clear = values_text(values, "--allow-clear") != NULL;
     change->accept_loss = values->program->accept_loss;
     values_exclusive(values, "--all", "--no-all");
-    values_require(values, is_all || !change->allow_clear, "--allow-clear needs --all");
+    values_exclusive(values, "--allow-clear", "--no-all");
     values_require(values, ends_all || !change->accept_loss, "--accept-loss needs --no-all");
-    if (is_all || ends_all) {
-        change->action = is_all ? WEIR_ARCHIVE_SET_ALL : WEIR_ARCHIVE_SET_NOT_ALL;
+    if (is_all || ends_all || change->allow_clear) {
+        change->action = ends_all ? WEIR_ARCHIVE_SET_NOT_ALL : WEIR_ARCHIVE_SET_ALL;
     }
 }
 

@@ -73,7 +73,7 @@ static void print_holdings(const char *title, const Weir__Holdings *holdings)
     print_names("queues", holdings->queues, holdings->n_queues);
     print_names("topics", holdings->topics, holdings->n_topics);
     if (holdings->internal_streams > 0) {
-        (void)printf("  the state of SQL applications and deliveries\n");
+        (void)printf("  the state of SQL applications, rejected records or the audit log\n");
     }
     if (holdings->has_more) {
         (void)printf("  and others, which are too many to list, or which you may not see\n");
@@ -163,7 +163,7 @@ static int print_streams(const struct program *program, const struct weir_archiv
     }
     struct table table;
     table_init(&table, headings, sizeof(headings) / sizeof(headings[0]));
-    struct weir_archive_stream own = {.name = "(queues, topics, SQL)"};
+    struct weir_archive_stream own = {.name = "(queues, topics, SQL, audit)"};
     for (size_t i = 0; i < archive->stream_count; i++) {
         if (stream_is_internal(archive->streams[i].name)) {
             add_to_sum(&own, &archive->streams[i]);

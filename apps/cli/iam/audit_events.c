@@ -92,7 +92,45 @@ static void read_answer(const Weir__AuditQuery *query, const char *process, stru
     }
 }
 
-int audit_events_read(struct program *program, const Weir__AuditQuery *query,
+/* Lines of the processes come before equal ones of the copy. */
+static int by_line(const void *left, const void *right)
+{
+    const struct event *a = left, *b = right;
+    int order = a->line.size != b->line.size ? (a->line.size > b->line.size ? 1 : -1)
+                                             : memcmp(a->line.data, b->line.data, a->line.size);
+    return order != 0 ? order : (int)a->is_copy - (int)b->is_copy;
+}
+
+/* Adds the lines that only the archive's copy has. */
+static void add_archived(const struct program *program, const Weir__AuditQuery *query,
+                         uint64_t from_ms, struct arena *arena, struct events *out)
+{
+    size_t own = out->count, kept = 0;
+    audit_archived_search(program, query, from_ms, &out->archived);
+    const struct bytes text = arena_copy(arena, buf_bytes(&out->archived.lines));
+    buf_release(&out->archived.lines);
+    note_lack(&out->cut, out->archived.cut_at, "the archive");
+    for (size_t at = 0, size = 0; at < text.size && !arena->failed; at += size + 1) {
+        size = strcspn((const char *)text.data + at, "\n");
+        read_line(arena, out, bytes_of(text.data + at, size));
+    }
+    if (out->count == own) {
+        return;
+    }
+    for (size_t i = own; i < out->count; i++) {
+        out->event[i].is_copy = true;
+    }
+    qsort(out->event, out->count, sizeof(*out->event), by_line);
+    for (size_t i = 0; i < out->count; i++) {
+        if (kept == 0 || !out->event[i].is_copy ||
+            !bytes_equal(out->event[i].line, out->event[kept - 1].line)) {
+            out->event[kept++] = out->event[i];
+        }
+    }
+    out->count = kept;
+}
+
+int audit_events_read(struct program *program, const Weir__AuditQuery *query, uint64_t from_ms,
                       struct processes *processes, struct arena *arena, struct events *out)
 {
     struct weir_error error;
@@ -126,6 +164,7 @@ int audit_events_read(struct program *program, const Weir__AuditQuery *query,
     if (out->unread > 0 && out->unread == processes->count) {
         return program_fail(program, out->reason, "no audit log could be read");
     }
+    add_archived(program, query, from_ms, arena, out);
     return out->failed || arena->failed ? program_fail(program, WEIR_NO_MEMORY, "out of memory")
                                         : EXIT_CODE_OK;
 }
@@ -195,8 +234,13 @@ int audit_events_note_losses(struct program *program, const struct weir_cluster 
         }
         if (event->time_ms >= from_ms && takes_a_log(cluster, event, process)) {
             date_write(time, sizeof(time), DATE_ISO, event->time_ms);
-            note_lack(&out->lost, time, process);
+            bool is_copied =
+                out->archived.since[0] != '\0' && strcmp(out->archived.since, time) <= 0;
+            note_lack(is_copied ? &out->replaced : &out->lost, time, process);
         }
+    }
+    if (out->replaced.time[0] != '\0') {
+        note_lack(&out->gap, out->archived.gap_at, "the archive");
     }
     weir_events_free(told);
     return EXIT_CODE_OK;
@@ -225,6 +269,16 @@ static bool tell_lacks(const struct events *events)
                       "weirctl: records of %s from before %s are missing: it was removed, lost "
                       "a disk, or was restored\n",
                       events->lost.process, events->lost.time);
+    }
+    if (events->archived.failure.status != WEIR_OK) {
+        (void)fprintf(stderr, "weirctl: the archive's copy of the audit logs cannot be read: %s\n",
+                      events->archived.failure.text);
+    }
+    if (events->replaced.time[0] != '\0') {
+        (void)fprintf(stderr,
+                      "weirctl: records of %s from before %s come from the archive, which lacks "
+                      "the last moments before a failure\n",
+                      events->replaced.process, events->replaced.time);
     }
     return events->deleted.time[0] != '\0' || events->gap.time[0] != '\0' ||
            events->cut.time[0] != '\0' || events->lost.time[0] != '\0';

@@ -1,7 +1,8 @@
-/* Searches the audit logs of all processes, and says what their answers lack. */
+/* Searches the audit logs of all processes and the archive's copy of them, and says what their answers lack. */
 #pragma once
 
 #include "apps/cli/cluster/processes.h"
+#include "apps/cli/iam/audit_archived.h"
 #include "base/arena.h"
 #include "client/admin/audit.h"
 
@@ -12,6 +13,7 @@ struct event {
     struct bytes subject;     /* of a web identity token */
     struct bytes changed;     /* the second resource, for a permission on "*"; else `resource` */
     uint64_t count;
+    bool is_copy; /* it is from the archive */
 };
 
 struct events {
@@ -23,13 +25,15 @@ struct events {
     /* The latest of each among the processes, and one that has it. */
     struct lack {
         char time[AUDIT_TIME_BYTES], process[WEIR_NODE_NAME_BYTES];
-    } deleted, cut, gap, lost;
+    } deleted, cut, gap, lost, replaced; /* the last: lost, but the archive has its copy */
+    struct audit_archived archived;      /* without its lines */
     bool may_hide_losses; /* the cluster's events do not tell all that `lost` needs */
 };
 
 /* Returns an exit code. Those who do not answer are named; if none does, it fails. The events point
- * into `processes` and `arena`, and the caller frees out->event. */
-int audit_events_read(struct program *program, const Weir__AuditQuery *query,
+ * into `processes` and `arena`, and the caller frees out->event. `from_ms` is the
+ * query's `from`, or 0. */
+int audit_events_read(struct program *program, const Weir__AuditQuery *query, uint64_t from_ms,
                       struct processes *processes, struct arena *arena, struct events *out);
 /* Adds the logs that went with a process or a disk since `from_ms`. Returns an exit code. */
 int audit_events_note_losses(struct program *program, const struct weir_cluster *cluster,

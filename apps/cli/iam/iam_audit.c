@@ -165,7 +165,7 @@ int run_iam_denied(struct program *program, const char *const *words)
     Weir__AuditQuery query = WEIR__AUDIT_QUERY__INIT;
     query.about = query.caller = about;
     query.refusals = true;
-    int code = audit_events_read(program, &query, &processes, &arena, &events);
+    int code = audit_events_read(program, &query, 0, &processes, &arena, &events);
     merge(&events);
     sort(&events, by_time);
     if (code == EXIT_CODE_OK && program->json) {
@@ -247,7 +247,8 @@ static bool keep_newest(struct events *events, size_t most)
     }
     events->count = most;
     struct bytes oldest = events->event[most - 1].time;
-    struct lack *const lacks[] = {&events->deleted, &events->cut, &events->gap, &events->lost};
+    struct lack *const lacks[] = {&events->deleted, &events->cut, &events->gap, &events->lost,
+                                  &events->replaced};
     for (size_t i = 0; i < sizeof(lacks) / sizeof(*lacks); i++) {
         if (compare(bytes_of_string(lacks[i]->time), oldest) <= 0) {
             lacks[i]->time[0] = '\0';
@@ -314,7 +315,7 @@ int run_audit(struct program *program, const char *const *words)
     query.errors = values_text(&values, "--refused") != NULL;
     query.changes = values_text(&values, "--changes") != NULL;
     query.most = (uint32_t)most + 1;
-    int code = audit_events_read(program, &query, &processes, &arena, &events);
+    int code = audit_events_read(program, &query, from_ms, &processes, &arena, &events);
     if (code == EXIT_CODE_OK) {
         code = audit_events_note_losses(program, processes.cluster, from_ms, &events);
     }
@@ -433,11 +434,12 @@ int run_iam_suggest(struct program *program, const char *const *words)
     struct json json = {0};
     char about[ABOUT_BYTES], since[DATE_ISO_BYTES];
     write_about(words[0], about);
-    write_time(clock_unix_ms() - (uint64_t)DAYS * DAY_S * 1000, since);
+    uint64_t from_ms = clock_unix_ms() - (uint64_t)DAYS * DAY_S * 1000;
+    write_time(from_ms, since);
     Weir__AuditQuery query = WEIR__AUDIT_QUERY__INIT;
     query.about = query.caller = about;
     query.from = since;
-    int code = audit_events_read(program, &query, &processes, &arena, &events);
+    int code = audit_events_read(program, &query, from_ms, &processes, &arena, &events);
     explain_bare_name(program, words[0], &events, code);
     keep_used(&events, &arena);
     merge(&events);

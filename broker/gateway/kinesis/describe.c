@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/audit_stream.h"
 #include "base/rejected_stream.h"
 #include "base/results_stream.h"
 #include "base/stream_name.h"
@@ -210,7 +211,8 @@ static void answer_limits(struct gateway_request *r)
     for (uint32_t i = 0; i < route_stream_count(route); i++) {
         const struct route_stream *s = route_stream_at(route, i);
         if (s->state == WEIR__STREAM_STATE__STREAM_DELETING || stream_is_hidden(s->name) ||
-            stream_is_of_results(s->name) || stream_is_of_rejected(s->name)) {
+            stream_is_of_results(s->name) || stream_is_of_rejected(s->name) ||
+            stream_is_of_audit(s->name)) {
             continue;
         }
         on_demand += s->attributes->mode == WEIR__STREAM_MODE__STREAM_ON_DEMAND;

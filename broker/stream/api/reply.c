@@ -88,6 +88,7 @@ struct wish api_wish_of(const struct session_call *call, const struct shard *sha
                         .uncounted = request->uncounted,
                         .wants_details = request->details,
                         .is_fetch = call->method == RPC_ARCHIVE_FETCH,
+                        .is_encrypted_upload = request->is_encrypted_upload,
                         .is_native =
                             request->limit == WEIR__READ__LIMIT__NONE && request->consumer == 0,
                         .limited = request->limit != WEIR__READ__LIMIT__NONE};
@@ -238,6 +239,10 @@ static void reply_fetch(struct api *api, struct session_call *call, struct shard
 void api_reply_batches(struct api *api, struct session_call *call, struct shard *shard,
                        const struct wish *wish, const struct read_result *result)
 {
+    if (wish->is_fetch && wish->is_encrypted_upload) {
+        api_reply_read(api, call, shard, result);
+        return;
+    }
     if (wish->is_fetch) {
         reply_fetch(api, call, shard, result);
         return;

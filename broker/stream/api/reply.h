@@ -10,9 +10,10 @@ struct wish {
     uint32_t max_plain_bytes; /* of the batches once they are decompressed; 0: no limit */
     uint32_t max_sent_bytes;  /* of the batches once Kafka's are converted */
     bool limited, tip, uncounted;
-    bool is_native; /* not for GetRecords or SubscribeToShard */
-    bool is_fetch;  /* ARCHIVE_FETCH */
-    bool is_stored; /* for Kafka's readers: batches are decrypted, but not converted */
+    bool is_native;           /* not for GetRecords or SubscribeToShard */
+    bool is_fetch;            /* ARCHIVE_FETCH */
+    bool is_encrypted_upload; /* of a fetch: it may have plaintext */
+    bool is_stored;           /* for Kafka's readers: batches are decrypted, but not converted */
     bool wants_details;
     /* The leadership was confirmed when the read began. Waiting for the disk or for a turn does not
      * undo that: the reply still has all that was committed then. */

@@ -28,10 +28,9 @@ enum weir_archive_action {
     WEIR_ARCHIVE_ADOPT,             /* a restored cluster may delete its predecessors' objects */
     WEIR_ARCHIVE_ALLOW_FEWER_ZONES, /* for the shards that are being restored */
     WEIR_ARCHIVE_REINITIALIZE,      /* accept_loss: workers go on although the store is empty */
-    /* As SET. Also archives all streams, queues and topics, those created later included; without
-     * allow_clear only the encrypted ones. STREAM_OFF excepts a stream. */
+    /* As SET, and archives everything, as a new archive does. STREAM_OFF excepts a stream. */
     WEIR_ARCHIVE_SET_ALL,
-    /* As SET, with accept_loss. Switches off all that SET_ALL has switched on. */
+    /* As SET, with accept_loss. Archives only the streams that STREAM_ON names. */
     WEIR_ARCHIVE_SET_NOT_ALL,
 };
 
@@ -41,7 +40,7 @@ struct weir_archive_change {
     uint64_t lag_ms, keep_ms;
     const char *stream;
     uint32_t shard, local_s;
-    bool allow_clear; /* the stream is not encrypted, so the store can read its records */
+    bool allow_clear; /* the store may have plaintext if the archive cannot be encrypted */
     bool accept_loss;
 };
 

@@ -48,7 +48,7 @@ enum status archive_keys_check(const struct controller *c, const Weir__ArchiveSe
                ? error_set(error, STATUS_INVALID,
                            "the archive is encrypted under the cluster key: give all controllers "
                            "the same cluster-key-file. Only if the store may read everything, pass "
-                           "--all --allow-clear")
+                           "--allow-clear")
                : STATUS_OK;
 }
 

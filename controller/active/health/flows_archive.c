@@ -3,15 +3,17 @@
 #include "controller/active/archive/archive.h"
 #include "controller/active/health/flows.h"
 
-/* Returns its lag. */
-static uint64_t add_stream_flow(struct flows *all, const struct db_stream *stream)
+/* Returns its lag. It has findings of its own only while the workers and the store are sound, and if a
+ * user knows its name. Otherwise the finding about the whole archive stands for it. */
+static uint64_t add_stream_flow(struct flows *all, const struct db_stream *stream, bool is_outage)
 {
     const struct controller *c = all->c;
     struct flow_lane lane = {0};
     lane.position = archive_safe_ms(c, stream, &lane.waiting);
     lane.oldest_ms = all->clock_ms - min_u64(all->clock_ms, lane.position);
     /* A time in the future, from a clock that was set back, says nothing of what is safe. */
-    lane.has_work = lane.oldest_ms > archive_settings(c)->lag_ms || lane.position > all->clock_ms;
+    lane.has_work = !is_outage && !stream_is_internal(stream->name) &&
+                    (lane.oldest_ms > archive_settings(c)->lag_ms || lane.position > all->clock_ms);
     flow_track_lane(&all->tracker, flow_track(&all->tracker, FLOW_KIND(ARCHIVE), stream->name, ""),
                     &lane);
     return lane.oldest_ms;
@@ -38,13 +40,15 @@ void flows_sample_archive(struct flows *all)
         }
     }
     whole.has_work = whole.is_unattended;
+    bool is_outage = !archive_has_working_worker(c) || flow->facts.failing_ms > 0;
     /* A restore has its own findings. */
     if (db_archive_count(c->db, ARCHIVE_RESTORING) + db_archive_count(c->db, ARCHIVE_BEHIND) == 0) {
         const struct db_stream *const *streams = watch_streams(c->watch, &count);
         whole.oldest_ms = archive_state_lag_ms(c, &(uint64_t){0});
         for (size_t i = 0; i < count; i++) {
             if (archive_local_s(c, streams[i]) != 0) {
-                whole.oldest_ms = max_u64(whole.oldest_ms, add_stream_flow(all, streams[i]));
+                whole.oldest_ms =
+                    max_u64(whole.oldest_ms, add_stream_flow(all, streams[i], is_outage));
             }
         }
     }

@@ -12,6 +12,7 @@
 #include "controller/state/db/rejected.h"
 #include "lib/flow/extents.h"
 #include "lib/flow/totals.h"
+#include "proto/schema/archive_rules.h"
 #include "proto/schema/command_version.h"
 
 enum {
@@ -199,10 +200,12 @@ static char *key_id_of(const Weir__StreamAttributes *a)
     return !a->encrypted ? none : a->ring_key[0] != '\0' ? a->ring_key : a->key_id;
 }
 
-static bool has_key_of(const Weir__StreamAttributes *store, const Weir__StreamAttributes *source)
+static bool has_key_of(const struct controller *c, const Weir__StreamAttributes *store,
+                       const Weir__StreamAttributes *source)
 {
     /* An archive that may have no plaintext must not get any from here. */
     bool must_stay = store->encrypted && store->archive_local_s != 0 &&
+                     !archive_is_encrypted(watch_settings(c->watch)->archive) &&
                      store->archive_plaintext != WEIR__STREAM_ATTRIBUTES__PLAINTEXT__ALLOWED;
     return source->encrypted ? strcmp(key_id_of(store), key_id_of(source)) == 0 &&
                                    strcmp(store->key_id, source->key_id) == 0
@@ -281,7 +284,7 @@ static void handle_prepare(struct controller *c, struct session_call *call,
         propose_prepare(c, call, &prepare);
     } else if (stream->state != DB_STREAM_ACTIVE) {
         reply_preparing(c, call, (struct bytes){0});
-    } else if (!has_key_of(watch_attributes(c->watch, store->id), source.attributes)) {
+    } else if (!has_key_of(c, watch_attributes(c->watch, store->id), source.attributes)) {
         propose_key(c, call, &prepare, source.attributes);
     } else if (has_room(c, *store, is_retry)) {
         Weir__RejectedReply reply = WEIR__REJECTED_REPLY__INIT;

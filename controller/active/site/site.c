@@ -8,6 +8,7 @@
 #include "controller/active/archive/archive.h"
 #include "controller/active/cluster/cluster.h"
 #include "controller/active/site/internal.h"
+#include "lib/archive/cut.h"
 #include "lib/archive/wire.h"
 
 enum {
@@ -205,27 +206,32 @@ static void site_tend_claim(struct controller *c, const Weir__Site *site)
 
 /* ---- the fence ---- */
 
-/* What a restore would lose, or for how long another cluster may have replaced this one unnoticed. */
+/* What a restore would lose, or for how long another cluster may have replaced this one unnoticed. A
+ * first upload does not count, nor does the time for which it holds a state back (A23). */
 static uint64_t site_behind_ms(const struct controller *c)
 {
-    uint64_t now_ms = controller_clock_ms(c), unused = 0;
-    uint64_t state_ms = archive_state_lag_ms(c, &unused);
-    uint64_t behind_ms = max_u64(controller_now(c) - site_of(c)->looked_ms,
-                                 state_ms - min_u64(state_ms, STATE_PACE_MS));
+    uint64_t now_ms = controller_clock_ms(c), unused = 0, state_pace_ms = STATE_PACE_MS;
+    uint64_t behind_ms = controller_now(c) - site_of(c)->looked_ms;
     size_t count = 0;
     const struct db_stream *const *streams = watch_streams_in(c->watch, WATCH_ARCHIVED, &count);
     for (size_t i = 0; i < count; i++) {
-        if (archive_local_s(c, streams[i]) != 0 &&
-            !db_archive_is_restoring(c->db, streams[i]->id)) {
+        if (archive_local_s(c, streams[i]) == 0 || db_archive_is_restoring(c->db, streams[i]->id)) {
+            continue;
+        }
+        if (watch_attributes(c->watch, streams[i]->id)->archive_is_catching_up) {
+            state_pace_ms =
+                STATE_PACE_MS + 6 * archive_settings(c)->lag_ms + 2 * (uint64_t)ARCHIVE_STUCK_MS;
+        } else {
             uint64_t safe_ms = archive_safe_ms(c, streams[i], &unused);
             behind_ms = max_u64(behind_ms, now_ms - min_u64(now_ms, safe_ms));
         }
     }
-    return behind_ms;
+    uint64_t state_ms = archive_state_lag_ms(c, &unused);
+    return max_u64(behind_ms, state_ms - min_u64(state_ms, state_pace_ms));
 }
 
 /* A cluster that archives as in release 1.2 must serve after a restart also without its store or its
- * workers, as it did then. Only --all and --max-behind ask for the long wait. */
+ * workers, as it did then. Only an archive of everything and --max-behind ask for the long wait. */
 static uint64_t site_starting_ms(const struct controller *c)
 {
     const Weir__ArchiveSettings *archive = archive_settings(c);

@@ -20,12 +20,8 @@ enum {
 
 struct holdings_survey {
     struct controller *c;
-    const struct session_call *call; /* NULL: all names are shown */
-    enum {
-        HOLDINGS_UNPROTECTED,
-        HOLDINGS_LEFT_OUT,
-        HOLDINGS_EMPTIED
-    } kind; /* as in ArchiveStatus */
+    const struct session_call *call;                      /* NULL: all names are shown */
+    enum { HOLDINGS_UNPROTECTED, HOLDINGS_EMPTIED } kind; /* as in ArchiveStatus */
     struct arena *arena;
     Weir__Holdings *out;
 };
@@ -43,9 +39,8 @@ static bool holdings_has_stream(const struct holdings_survey *s, uint32_t id)
         return false;
     }
     const Weir__StreamAttributes *a = watch_attributes(s->c->watch, id);
-    return s->kind == HOLDINGS_EMPTIED
-               ? a->restored_line != archive_settings(s->c)->generation_line
-               : a->archive_local_s == 0 && !(s->kind == HOLDINGS_LEFT_OUT && a->archive_is_off);
+    return s->kind == HOLDINGS_EMPTIED ? a->restored_line != archive_settings(s->c)->generation_line
+                                       : a->archive_local_s == 0;
 }
 
 /* `kind` is a flow of which the caller may see the same names. */
@@ -261,8 +256,6 @@ void site_describe(struct controller *c, const struct session_call *call, struct
     out->site = watch_settings(c->watch)->site;
     out->doubtful_claim = (char *)(uintptr_t)site_doubtful_claim(c);
     out->unprotected = holdings_find(survey);
-    survey.kind = HOLDINGS_LEFT_OUT;
-    out->left_out = archive->covers_all ? holdings_find(survey) : NULL;
     if (archive->owns_old_lines && archive_may_be_drill(archive, now_ms) &&
         site_has_receivers(c, arena)) {
         out->watch_left_ms = archive->restored_ms + archive_watch_ms(archive) - now_ms;

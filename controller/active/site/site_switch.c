@@ -290,7 +290,7 @@ static const char *switch_obstacle(const struct controller *c, const Weir__SiteS
         return site_refusal(settings);
     }
     if (archive == NULL || !archive->covers_all || settings->site == NULL) {
-        return "the cluster does not archive everything: run weirctl archive set --all";
+        return "the archive does not cover everything: run weirctl archive set --all";
     }
     if (site_is_new(settings) || db_archive_count(c->db, ARCHIVE_RESTORING) > 0 ||
         (settings->site->is_restored && !site_has_claimed(settings))) {

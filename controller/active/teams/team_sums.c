@@ -1,5 +1,6 @@
 /* What each team stores, and how many shards it has open, by the leaders' reports. */
 #include "base/array.h"
+#include "base/audit_stream.h"
 #include "base/cleanup.h"
 #include "base/derived_stream.h"
 #include "base/minmax.h"
@@ -125,7 +126,8 @@ void teams_sum_up(struct controller *c)
         topic_archives_follow(c, &teams->archives);
     }
     for (size_t i = 0; teams->count > 0 && i < count; i++) {
-        if (streams[i]->state == DB_STREAM_DELETING || stream_is_of_rejected(streams[i]->name)) {
+        if (streams[i]->state == DB_STREAM_DELETING || stream_is_of_rejected(streams[i]->name) ||
+            stream_is_of_audit(streams[i]->name)) {
             continue;
         }
         if (stream_is_ledger(streams[i]->name)) {

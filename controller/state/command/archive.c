@@ -159,6 +159,10 @@ void command_archive(struct db *db, const Weir__Command *command, struct db_resu
         change_row(db, settings, in->change, result);
     } else if (in->n_covered > 0) {
         archive_cover_checked(db, settings->archive, in);
+    } else if (in->n_caught_up > 0) {
+        archive_note_caught_up(db, in);
+    } else if (in->creates_audit_stream) {
+        archive_create_audit_stream(db, settings, result);
     } else if (in->key != NULL) {
         archive_add_key(db, settings, in, result);
     } else if (in->n_resumed > 0) {

@@ -14,6 +14,18 @@ bool archive_uses_target(struct db *db, const char *name);
 
 /* ---- archive_cover.c: ArchiveSettings.covers_all (A50) ---- */
 
+/* As archive_start_stream(), for a stream that may have records already. */
+void archive_begin_uploads(struct db *db, const struct db_stream *stream,
+                           Weir__StreamAttributes *a);
+/* CmdArchive.caught_up. */
+void archive_note_caught_up(struct db *db, const Weir__CmdArchive *in);
+/* When the cluster has just reached version 9 of commands. Changes and stores `settings`. */
+void archive_cover_after_upgrade(struct db *db, Weir__ClusterSettings *settings);
+/* CmdArchive.creates_audit_stream. A repeated command changes nothing. */
+void archive_create_audit_stream(struct db *db, Weir__ClusterSettings *settings,
+                                 struct db_result *result);
+/* Whether nothing was uploaded and no stream was named, as after a mistyped bucket. */
+bool archive_is_unused(struct db *db, const Weir__ArchiveSettings *archive);
 /* After a new stream's attributes and shards are stored. */
 void archive_cover_new(struct db *db, uint32_t stream);
 /* Takes all streams of which it is certain that the store may have their records. */

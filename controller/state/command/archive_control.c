@@ -160,6 +160,8 @@ static void forget_final_shortenings(struct db *db, uint64_t keep_ms)
 static bool set_coverage(struct request *r, const Weir__ArchiveSettings *in,
                          Weir__ArchiveSettings *next)
 {
+    bool is_default =
+        r->settings->archive == NULL && r->settings->command_version >= COMMAND_VERSION_9;
     if (r->in->ends_all && next->covers_all) {
         if (!archive_uncover_all(r->db, next, r->in->accept_loss, r->result)) {
             return false;
@@ -167,12 +169,14 @@ static bool set_coverage(struct request *r, const Weir__ArchiveSettings *in,
         next->covers_all = next->allows_clear = false;
         db_event(r->db, DB_TOPIC_SETTING, "",
                  "archive: it has only the streams that were named, and no queues or topics");
-    } else if (!r->in->ends_all && in->covers_all &&
+    } else if (!r->in->ends_all && (in->covers_all || is_default) &&
                (!next->covers_all || (in->allows_clear && !next->allows_clear))) {
         next->covers_all = true;
         next->allows_clear = in->allows_clear;
         db_event(r->db, DB_TOPIC_SETTING, "", "archive: it has all streams, queues and topics%s",
-                 next->allows_clear ? ", also in plaintext" : " that are encrypted");
+                 next->allows_clear                                  ? ", also in plaintext"
+                 : r->settings->command_version >= COMMAND_VERSION_9 ? ""
+                                                                     : " that are encrypted");
     }
     return true;
 }
@@ -222,7 +226,8 @@ static void set(struct request *r)
                    strcmp(next.prefix, old->prefix) != 0;
     bool moves = differs && !may_use_copy(r, old);
     if (!settings_are_good(r, &next) || !set_recovery_key(r, in, &next) ||
-        (moves && is_in_use(r, "the archive's target, bucket and prefix cannot change")) ||
+        (moves && !archive_is_unused(r->db, old) &&
+         is_in_use(r, "the archive's target, bucket and prefix cannot change")) ||
         !set_coverage(r, in, &next)) {
         return;
     }
@@ -241,7 +246,7 @@ static void set(struct request *r)
     Weir__ClusterSettings settings = *r->settings;
     settings.archive = &next;
     db_settings_put(r->db, &settings);
-    if (in->covers_all && next.covers_all) {
+    if (next.covers_all && (in->covers_all || !old->covers_all)) {
         archive_cover_all(r->db, &next);
     }
     db_event(r->db, DB_TOPIC_SETTING, "",
@@ -257,7 +262,7 @@ static void set(struct request *r)
     }
 }
 
-/* 'weir dev' runs no archivist, which would delete these rows. Its reset gives them up. */
+/* For rows without objects, and for the reset of 'weir dev', which runs no archivist. */
 static void forget_dropped_rows(struct db *db)
 {
     struct archive_row row;
@@ -270,12 +275,23 @@ static void forget_dropped_rows(struct db *db)
 
 static void unset(struct request *r)
 {
+    struct db_stream audit;
+    if (archive_is_unused(r->db, r->settings->archive)) {
+        if (!archive_uncover_all(r->db, r->settings->archive, true, r->result)) {
+            return;
+        }
+        forget_dropped_rows(r->db);
+    }
     if (r->in->accept_loss && is_dev_cluster(db_meta(r->db)->cluster) &&
         r->settings->command_version >= COMMAND_VERSION_8 &&
         db_archive_totals(r->db)->rows == db_archive_count(r->db, ARCHIVE_DROPPED)) {
         forget_dropped_rows(r->db);
     }
     if (!is_in_use(r, "the archive cannot be removed")) {
+        if (db_stream_get(r->db, r->settings->archive->audit_stream, &audit) &&
+            audit.state != DB_STREAM_DELETING) {
+            command_drop_stream(r->db, &audit);
+        }
         site_start_over(r->db, r->settings);
         Weir__ClusterSettings settings = *r->settings;
         settings.archive = NULL;
@@ -316,7 +332,7 @@ static bool find_stream(struct request *r)
         command_refuse(r->result, STATUS_INVALID,
                        "the streams that hold queues and topics cannot be archived%s",
                        r->settings->command_version >= COMMAND_VERSION_8
-                           ? " one by one: see weirctl archive set --all"
+                           ? " one by one: see weirctl archive set --help"
                            : "");
         return false;
     }
@@ -353,8 +369,11 @@ static void stream_on(struct request *r)
         refuse_lacking(r);
         return;
     }
-    /* Without --local, a stream that covers_all would take stays, or is again, one of those. */
-    bool is_implied = r->settings->archive->covers_all && r->in->local_s == 0 &&
+    /* Without --local, an excepted stream is taken back as it was. Naming one that is covered gives it
+     * the default of --local, unless it is retained by size. */
+    bool gets_default = a->archive_is_implied && a->retention_mib == 0 &&
+                        r->settings->command_version >= COMMAND_VERSION_9;
+    bool is_implied = r->settings->archive->covers_all && r->in->local_s == 0 && !gets_default &&
                       (a->archive_local_s == 0 || a->archive_is_implied);
     if (a->retention_mib != 0 && !is_implied) {
         command_refuse(r->result, STATUS_INVALID,
@@ -364,17 +383,17 @@ static void stream_on(struct request *r)
         return;
     }
     bool is_new = a->archive_local_s == 0;
-    uint32_t local_s = r->in->local_s != 0 ? r->in->local_s
-                       : is_implied        ? ARCHIVE_LOCAL_S_MAX
-                       : is_new            ? ARCHIVE_LOCAL_S
-                                           : a->archive_local_s;
+    uint32_t local_s = r->in->local_s != 0      ? r->in->local_s
+                       : is_implied             ? ARCHIVE_LOCAL_S_MAX
+                       : is_new || gets_default ? ARCHIVE_LOCAL_S
+                                                : a->archive_local_s;
     if (local_s < ARCHIVE_LOCAL_S_MIN || local_s > ARCHIVE_LOCAL_S_MAX) {
         command_refuse(r->result, STATUS_INVALID, "--local must be between %d seconds and %d hours",
                        ARCHIVE_LOCAL_S_MIN, COMMAND_RETENTION_HOURS_MAX);
         return;
     }
     bool allows_clear = r->in->allow_clear || r->settings->archive->allows_clear;
-    if (is_new && !a->encrypted && !allows_clear) {
+    if (is_new && !a->encrypted && !allows_clear && !archive_is_encrypted(r->settings->archive)) {
         command_refuse(r->result, STATUS_INVALID,
                        "stream %s is not encrypted, so its records would be in plaintext in the "
                        "object store: encrypt it first, or pass --allow-clear",
@@ -398,12 +417,12 @@ static void stream_on(struct request *r)
     a->archive_is_implied = is_implied;
     a->archive_is_off = false;
     if (is_new) {
-        archive_start_stream(r->db, r->stream.id, a);
+        archive_begin_uploads(r->db, &r->stream, a);
     }
     db_attributes_put(r->db, r->stream.id, a);
-    db_event(r->db, DB_TOPIC_STREAM, r->stream.name,
-             "is archived%s; brokers keep its records for %u s",
-             a->encrypted ? "" : " in plaintext", local_s);
+    db_event(
+        r->db, DB_TOPIC_STREAM, r->stream.name, "is archived%s; brokers keep its records for %u s",
+        a->encrypted || archive_is_encrypted(r->settings->archive) ? "" : " in plaintext", local_s);
 }
 
 /* A11. False, and refused: some records within the retention may be only in the store. */

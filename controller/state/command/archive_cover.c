@@ -1,14 +1,18 @@
-/* A50: which logs are archived because of `archive set --all`, and how that ends
+/* A50: which logs are archived without being named, and how that ends
  * (docs/internals/archive.md). */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/array.h"
+#include "base/audit_stream.h"
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/minmax.h"
 #include "base/stream_name.h"
 #include "controller/state/command/archive.h"
 #include "controller/state/command/attributes.h"
+#include "controller/state/command/place.h"
+#include "proto/schema/command_version.h"
 
 static void release_stream_ids(struct db_ids *ids)
 {
@@ -39,6 +43,26 @@ static Weir__StreamAttributes *load_living(struct db *db, uint64_t id, struct db
 
 /* ---- the beginning ---- */
 
+void archive_begin_uploads(struct db *db, const struct db_stream *stream, Weir__StreamAttributes *a)
+{
+    a->archive_is_catching_up =
+        stream->state != DB_STREAM_CREATING && command_has_reached(db, COMMAND_VERSION_9);
+    archive_start_stream(db, stream->id, a);
+}
+
+void archive_note_caught_up(struct db *db, const Weir__CmdArchive *in)
+{
+    for (size_t i = 0; i < in->n_caught_up; i++) {
+        struct db_stream stream;
+        AUTO(attributes_free)
+        Weir__StreamAttributes *a = load_living(db, in->caught_up[i], &stream);
+        if (a != NULL && a->archive_is_catching_up) {
+            a->archive_is_catching_up = false;
+            db_attributes_put(db, stream.id, a);
+        }
+    }
+}
+
 /* Hidden streams are encrypted from their first record on, or never. Of others only the active
  * controller can tell whether they have plaintext from before their encryption: `is_checked`. */
 static void cover(struct db *db, const Weir__ArchiveSettings *archive, uint64_t id, bool is_checked)
@@ -48,9 +72,10 @@ static void cover(struct db *db, const Weir__ArchiveSettings *archive, uint64_t 
     if (a == NULL) {
         return;
     }
-    bool begins = archive_would_cover(archive, a) &&
-                  (archive->allows_clear || is_checked || stream_is_hidden(stream.name)) &&
-                  !db_archive_is_restoring(db, stream.id);
+    bool begins =
+        archive_would_cover(archive, a) &&
+        (archive_takes_plaintext(archive) || is_checked || stream_is_hidden(stream.name)) &&
+        !db_archive_is_restoring(db, stream.id);
     bool is_allowed_now = archive->allows_clear && a->archive_local_s != 0 &&
                           a->archive_plaintext == WEIR__STREAM_ATTRIBUTES__PLAINTEXT__REFUSED &&
                           a->archive_is_implied;
@@ -62,7 +87,7 @@ static void cover(struct db *db, const Weir__ArchiveSettings *archive, uint64_t 
     if (begins) {
         a->archive_is_implied = true;
         a->archive_local_s = ARCHIVE_LOCAL_S_MAX;
-        archive_start_stream(db, stream.id, a);
+        archive_begin_uploads(db, &stream, a);
     }
     db_attributes_put(db, stream.id, a);
 }
@@ -94,7 +119,85 @@ void archive_cover_all(struct db *db, const Weir__ArchiveSettings *archive)
     }
 }
 
+static void take_exceptions(struct db *db)
+{
+    Weir__Definition *row;
+    while ((row = db_definition_next(db, ARCHIVE_EXCEPTION_KIND, "")) != NULL &&
+           strcmp(row->kind, ARCHIVE_EXCEPTION_KIND) == 0) {
+        struct db_stream stream;
+        AUTO(attributes_free)
+        Weir__StreamAttributes *a = load_living(db, strtoull(row->name, NULL, 10), &stream);
+        if (a != NULL && a->archive_local_s == 0) {
+            a->archive_is_off = true;
+            db_attributes_put(db, stream.id, a);
+        }
+        db_definition_delete(db, row->id);
+        weir__definition__free_unpacked(row, NULL);
+    }
+    weir__definition__free_unpacked(row, NULL);
+}
+
+void archive_cover_after_upgrade(struct db *db, Weir__ClusterSettings *settings)
+{
+    take_exceptions(db);
+    if (settings->archive != NULL && !settings->archive->covers_all) {
+        settings->archive->covers_all = true;
+        db_settings_put(db, settings);
+        db_event(db, DB_TOPIC_SETTING, "", "archive: it has all streams, queues and topics");
+        archive_cover_all(db, settings->archive);
+    }
+}
+
+/* ---- the copy of the audit logs ---- */
+
+void archive_create_audit_stream(struct db *db, Weir__ClusterSettings *settings,
+                                 struct db_result *result)
+{
+    struct db_stream stream;
+    if (settings->archive == NULL || (db_stream_get(db, settings->archive->audit_stream, &stream) &&
+                                      stream.state != DB_STREAM_DELETING)) {
+        return;
+    }
+    AUTO(place_release) struct place alive = {0};
+    struct placement_choice choice;
+    struct error error;
+    place_load(db, &alive);
+    if (place_hidden(db, &alive, 1, &choice, &error) != STATUS_OK) {
+        command_refuse(result, error.status, "the audit logs need a stream: %s", error.text);
+        return;
+    }
+    Weir__StreamAttributes attributes = WEIR__STREAM_ATTRIBUTES__INIT;
+    Weir__StreamLimits none = WEIR__STREAM_LIMITS__INIT;
+    none.write_bytes = none.write_records = UINT64_MAX;
+    attributes.limits = &none;
+    attributes.retention_mib = AUDIT_STREAM_MIB;
+    stream = (struct db_stream){.shard_count = 1, .retention_hours = COMMAND_RETENTION_HOURS_MAX};
+    place_hidden_stream(db, &alive, &choice, AUDIT_STREAM_PREFIX, &stream);
+    db_attributes_put(db, stream.id, &attributes);
+    place_loads(db, &alive);
+    settings->archive->audit_stream = stream.id;
+    db_settings_put(db, settings);
+    cover(db, settings->archive, stream.id, false);
+}
+
 /* ---- the end ---- */
+
+bool archive_is_unused(struct db *db, const Weir__ArchiveSettings *archive)
+{
+    if (!archive->covers_all || archive->has_objects || archive->n_old_lines > 0 ||
+        !command_has_reached(db, COMMAND_VERSION_9)) {
+        return false;
+    }
+    for (struct archive_row row = {0}; db_archive_next(db, row.shard, &row);) {
+        struct db_stream stream;
+        AUTO(attributes_free) Weir__StreamAttributes *a = load_living(db, row.shard >> 32, &stream);
+        if (row.tip.pieces > 0 ||
+            (row.state != ARCHIVE_DROPPED && (a == NULL || !a->archive_is_implied))) {
+            return false;
+        }
+    }
+    return true;
+}
 
 /* Whether its floor is still in what a restore or a recovery has left in the store alone. */
 static bool ledger_needs_archive(struct db *db, uint32_t stream, uint64_t held_ms)

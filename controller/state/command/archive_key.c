@@ -40,6 +40,9 @@ void archive_add_key(struct db *db, const Weir__ClusterSettings *settings,
     Weir__ClusterSettings changed = *settings;
     changed.archive = &next;
     db_settings_put(db, &changed);
+    if (!archive_is_encrypted(old) && next.covers_all) {
+        archive_cover_all(db, &next);
+    }
     db_event(db, DB_TOPIC_SETTING, "", "archive: %s",
              archive_is_encrypted(old) ? "it has a key for another cluster key"
                                        : "new objects are encrypted");

@@ -70,7 +70,7 @@ void archive_stop_stream(struct db *db, struct db_stream *stream, Weir__StreamAt
         db_event(db, DB_TOPIC_STREAM, stream->name,
                  "is not archived any more: only the records that brokers hold remain");
     }
-    a->lacks_archive = a->archive_is_implied = false;
+    a->lacks_archive = a->archive_is_implied = a->archive_is_catching_up = false;
     a->archive_local_s = a->archive_former_hours = 0;
     a->archive_since_ms = a->archive_held_ms = 0;
     db_attributes_put(db, stream->id, a);

@@ -1,6 +1,7 @@
 /* A new stream: its shards, their places, and the first epoch of each, in one step. */
 #include <stdlib.h>
 
+#include "base/audit_stream.h"
 #include "base/cleanup.h"
 #include "base/rejected_stream.h"
 #include "base/results_stream.h"
@@ -94,7 +95,8 @@ static void count_creating(const struct db_stream *stream, void *context)
 
 static void count_creating_but_results(const struct db_stream *stream, void *context)
 {
-    if (!stream_is_of_results(stream->name) && !stream_is_of_rejected(stream->name)) {
+    if (!stream_is_of_results(stream->name) && !stream_is_of_rejected(stream->name) &&
+        !stream_is_of_audit(stream->name)) {
         count_creating(stream, context);
     }
 }

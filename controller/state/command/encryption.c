@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/minmax.h"
+#include "controller/state/command/archive.h"
 #include "controller/state/command/stream_control.h"
 #include "controller/state/keyring.h"
 #include "proto/schema/command_version.h"
@@ -106,7 +107,7 @@ static bool keep_key_name(struct control *c)
 
 static bool may_stop(struct control *c)
 {
-    if (c->attributes->archive_local_s == 0 ||
+    if (c->attributes->archive_local_s == 0 || archive_is_encrypted(c->settings->archive) ||
         c->attributes->archive_plaintext == WEIR__STREAM_ATTRIBUTES__PLAINTEXT__ALLOWED ||
         !command_has_reached(c->db, COMMAND_VERSION_5)) {
         return true;

@@ -5,6 +5,7 @@
 #include <stdint.h>
 
 #include "base/minmax.h"
+#include "controller/state/command/archive.h"
 #include "controller/state/command/internal.h"
 #include "controller/state/command/queues.h"
 #include "proto/schema/command.pb-c.h"
@@ -28,6 +29,10 @@ static const struct since {
     {&weir__archive_settings__descriptor, 3201 /* was_clear */, 9},
     {&weir__cmd_archive__descriptor, 3200 /* key */, 9},
     {&weir__cmd_archive__descriptor, 3201 /* lost_keys */, 9},
+    {&weir__archive_settings__descriptor, 3450 /* audit_stream */, 9},
+    {&weir__cmd_archive__descriptor, 3450 /* caught_up */, 9},
+    {&weir__cmd_archive__descriptor, 3451 /* creates_audit_stream */, 9},
+    {&weir__stream_attributes__descriptor, 3450 /* archive_is_catching_up */, 9},
     {&weir__archive_key__descriptor, 1 /* id */, 9},
     {&weir__archive_key__descriptor, 2 /* value */, 9},
     {&weir__kafka_link__descriptor, 2550 /* shares_epoch */, 9},
@@ -134,14 +139,18 @@ void command_version_reached(struct db *db, const Weir__Command *command, struct
         if (leaves_1_0 && db_restored_about_ms(db) != 0) {
             settings->keys_version = max_u64(db_meta(db)->time_ms, settings->keys_version + 1);
         }
-        if (settings->command_version < COMMAND_VERSION_9 &&
-            command->version_reached->version >= COMMAND_VERSION_9) {
+        bool leaves_1_3 = settings->command_version < COMMAND_VERSION_9 &&
+                          command->version_reached->version >= COMMAND_VERSION_9;
+        if (leaves_1_3) {
             command_end_implicit_rights(db, settings);
         }
         settings->command_version = command->version_reached->version;
         db_settings_put(db, settings);
         if (leaves_1_0) {
             queues_mark_unread(db);
+        }
+        if (leaves_1_3) {
+            archive_cover_after_upgrade(db, settings);
         }
     }
     uint32_t brokers_version = command->version_reached->brokers_version;

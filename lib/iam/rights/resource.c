@@ -4,8 +4,9 @@
 
 bool rights_stream_is_reserved(const char *name)
 {
-    static const char *const prefixes[] = {"_weir_sql_rows_", "_weir_sql_state_",
-                                           "_weir_sql_tasks_", "_weir_results_", "_weir_rejected_"};
+    static const char *const prefixes[] = {"_weir_sql_rows_",  "_weir_sql_state_",
+                                           "_weir_sql_tasks_", "_weir_results_",
+                                           "_weir_rejected_",  "_weir_audit_"};
     for (size_t i = 0; i < sizeof(prefixes) / sizeof(prefixes[0]); i++) {
         if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0) {
             return true;
