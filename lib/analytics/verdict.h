@@ -1,5 +1,6 @@
 /* What the newest SQL rules mean for an application that is stored under older ones. The workers' coordinator
- * reports it as the member "verdict", and the controllers show it in `upgrade check` and in health. */
+ * reports it as the member "verdict", and the controllers show it in `upgrade check` and in health. With
+ * VERDICT_SAME and VERDICT_CHANGES, the member "obstacle" names an output that may keep stale rows. */
 #pragma once
 
 enum rules_verdict {

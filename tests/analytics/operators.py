@@ -129,7 +129,8 @@ class Operators:
         count, idle = "SELECT COUNT(*) FROM a WHERE v = 0 GROUP BY TUMBLE(t, INTERVAL '10' SECOND)", "IDLE INTERVAL '5' SECOND"
         events = [Event(100, 5), Event(101, 2), Event(102, -1), Event(103, 200), Event(104, 6)]
         same(self.run(count, events, "FUTURE INTERVAL '1' MINUTE"), [(3,)])
-        same(self.errors, ["the row is 3.000 s later than WATERMARK allows", "the row's time is 97.000 s in the future"])
+        same(self.errors, ["the row is 3.000 s later than WATERMARK allows",
+                           "the row's time is 97.000 s in the future; correct its producer's clock or zone, or allow it with FUTURE in a WATERMARK"])
         for t, rows in ((12.999, []), (13, [(1,)])):  # a row that is filtered out moves the time, too
             same(self.run(count, [Event(100, 5), Event(101, t, v=1)], until=102), rows)
         for until, rows in ((107.999, []), (108, [(1,)])):  # the watermark was 2 at 100

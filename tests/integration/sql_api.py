@@ -203,8 +203,9 @@ def test_an_application_gives_no_permissions(cluster):
     expect_rejection(lambda: api.create_application(**app.definition), "AccessDeniedException", "kinesis:PutRecords")
     allow("write", "kinesis:PutRecords", "arn:aws:kinesis:*:*:stream/secret-out")
     api.create_application(**app.definition)
-    allow("read", "kinesis:Get*", "arn:aws:kinesis:*:*:stream/secret-out")
-    other_input = {"InputUpdates": [{"InputId": "1.1", "KinesisStreamsInputUpdate": {"ResourceARNUpdate": arn("secret-out")}}]}
+    cluster.create("public", 1)
+    allow("read", "kinesis:Get*", "arn:aws:kinesis:*:*:stream/public")
+    other_input = {"InputUpdates": [{"InputId": "1.1", "KinesisStreamsInputUpdate": {"ResourceARNUpdate": arn("public")}}]}
     expect_rejection(lambda: api.update_application(**app.current(), ApplicationUpdate=other_input), "AccessDeniedException", "stream/secret ")
 
 

@@ -54,14 +54,15 @@ def replay(bin_dir, tmp_path, sql, records, end=()):
 def test_a_wrong_time_costs_only_its_record(bin_dir, tmp_path, name, place):
     """Each right record takes 0.2 seconds to arrive."""
     for offset in (3, 20, 60, 300, 3599, 86400, -3600):
-        if name == "AS ROWTIME" and 0 < offset <= 30:  # it sorts nothing
+        is_unsorted = name == "AS ROWTIME" and 0 < offset <= 30
+        if is_unsorted and place == 0:  # nothing shows that a first row is the wrong one
             continue
         records = [(i / 2 + 0.2, i / 2, 1) for i in range(140)]
         records.insert(place, (place / 2, place / 2 + offset, 1000))
         total, errors = replay(bin_dir, tmp_path, TEXTS[name], records)
         assert total % 1000 == 140 and len(errors) <= 2, (offset, total, errors)
         if 0 < offset <= 30:
-            assert (total, errors) == (1140, []), offset
+            assert (total, errors) == ((140, ["INVALID_ARGUMENT"]) if is_unsorted else (1140, [])), offset
         assert total > 1000 or errors, offset
 
 
@@ -70,6 +71,14 @@ def test_a_time_that_is_a_little_ahead_counts_when_it_has_come(bin_dir, tmp_path
     records = [(0, 0, 1), (11, 10, 0), (11, 20, 2), (12, 25, 4), (12, 25, 4), (20, 26, 0), (20, 26, 0)]
     for until, total in ((22.999, 1), (23, 3)):
         assert replay(bin_dir, tmp_path, TEXTS["a window"], records, [{"until": stamp(START + until)}]) == (total, [])
+
+
+@pytest.mark.main
+def test_as_rowtime_follows_its_only_producer(bin_dir, tmp_path):
+    """Its clock is 10 seconds ahead: from the start, or from the 40th record on, which costs those of 10 seconds."""
+    for first, lost in ((0, 0), (40, 19)):
+        records = [(i / 2 + 0.2, i / 2 + (10 if i >= first else 0), 1) for i in range(140)]
+        assert replay(bin_dir, tmp_path, TEXTS["AS ROWTIME"], records) == (140 - lost, ["INVALID_ARGUMENT"] * lost)
 
 
 @pytest.mark.main

@@ -2,7 +2,7 @@
 import pytest
 
 from harness import wait_for
-from harness.sql import expire_input, lines, output, rows_of
+from harness.sql import expire_input, lines, output, restart_later, rows_of
 
 pytestmark = pytest.mark.cluster(controllers=1, analysts=1, deliveries=0, archivists=0)
 
@@ -37,6 +37,21 @@ def test_a_table_whose_rows_have_expired_needs_consent(own_cluster, monkeypatch)
                        (("weir", "sql", "--until-now", "-c", joined), None)]:
         assert "old records of f may have expired" in refusal(c, *words, sql=sql)
         c.run(*words, "--accept-loss", stdin=sql)
+
+
+def test_an_old_stream_that_has_lost_no_record_needs_no_consent(own_cluster, monkeypatch):
+    c, sql = own_cluster, "CREATE TABLE f (k INT PRIMARY KEY NOT ENFORCED);" + output("o", "SELECT COUNT(*) AS n FROM f")
+    c.create("f", 2)
+    c.create("o", 1)
+    expire_input(c, monkeypatch)
+    c.run("weir", "sql", "--until-now", "-c", sql)
+    c.run("weir", "put", "f", "--key", "k", stdin=lines([{"k": 1}, {"k": 2}]))
+    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=sql)
+    wait_for("both rows", 60, lambda: (2,) in rows_of(c, "o"))
+
+    restart_later(c, monkeypatch, "+180m")
+    c.run("weir", "put", "f", "--key", "k", stdin=lines([{"k": 3}]))
+    assert "may have expired" in refusal(c, "weirctl", "sql", "create", "b", "-", "--from", "trim-horizon", sql=sql)
 
 
 def test_an_application_that_would_feed_itself_is_refused(own_cluster):

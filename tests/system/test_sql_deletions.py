@@ -90,6 +90,18 @@ def test_a_row_with_its_time_moves_between_the_parts_of_a_union(replay):
 
 
 @pytest.mark.main
+@pytest.mark.main
+@pytest.mark.parametrize("key", ["k", "k, g"])
+def test_a_row_whose_computed_key_is_null_is_rejected(bin_dir, tmp_path, key):
+    (tmp_path / "sql").write_text(f"""CREATE TABLE t (mail STRING, g INT, v INT, k AS LOWER(mail), PRIMARY KEY ({key}) NOT ENFORCED);
+        SELECT SUM(v) AS total FROM t""")
+    records = [{"mail": "A", "v": 1}, {"v": 10}, {"mail": "b", "v": 100}, {"mail": "a", "__deleted": True}]
+    given = "".join(json.dumps({"at": f"2026-03-01 10:00:0{n}.000", "data": {"g": 1, **data}}) + "\n" for n, data in enumerate(records))
+    done = subprocess.run([f"{bin_dir}/weir", "sql", "replay", tmp_path / "sql", "-"], input=given, capture_output=True, text=True, check=True)
+    rows = [json.loads(line)["row"] for line in done.stdout.splitlines()]
+    assert [row.get("total") for row in rows] == [1, None, 101, 100] and "PRIMARY KEY has no value" in rows[1]["MESSAGE"]
+
+
 def test_the_latest_row_of_a_key_counts(replay):
     records = [{"id": n, "g": 1, "v": n} for n in (5, 9, 2, 7)] + [{"id": n, "__deleted": True} for n in (9, 7, 2, 5)]
     caused, _ = replay(f"{INPUT}{OUTPUT} INSERT INTO o SELECT g, v FROM t", records)

@@ -73,6 +73,7 @@ def test_a_call_without_a_result_keeps_its_row(replay, value, in_flink, in_ksqld
     (flink("s STRING") + "SELECT REGEXP_REPLACE(s, 'USD', '$1') FROM t", "plain text"),
     (flink("s STRING") + "SELECT s FROM t WHERE s SIMILAR TO 'a.c'", "a dot"),
     (flink(TIME) + "SELECT COUNT(*) FROM t GROUP BY FLOOR(ts TO MINUTE)", "rounded event time"),
+    (flink("n INT, " + TIME) + "SELECT n, ts FROM t GROUP BY n, ts", "GROUP BY the event time"),
     (flink(TIME) + "SELECT COUNT(*) FROM (SELECT CAST(ts AS DATE) AS d FROM t) GROUP BY d", "rounded event time"),
     (flink("n INT, " + TIME) + "SELECT n FROM t QUALIFY ROW_NUMBER() OVER (PARTITION BY FLOOR(ts TO HOUR) ORDER BY n) = 1", "rounded event time"),
     ("CREATE TABLE t (s STRING); SELECT LEFT(s, -1) FROM t", "negative length")])

@@ -113,6 +113,10 @@ def test_a_stored_output_keeps_its_form_until_its_owner_chooses(bin_dir):
         findings = json.loads(c.run("weirctl", "health", "--json", check=False).stdout)["findings"]
         return {name for name in texts for f in findings if (f["code"], f["severity"]) == ("sql_stale_rows", "problem") and f"stay in {name}:" in str(f)}
 
+    def announced():
+        text = c.run("weirctl", "upgrade", "check", check=False).stdout
+        return {name for name in texts if f"stay in {name}, which will be a problem" in text}
+
     def update(name, option=""):
         c.run("weirctl", "sql", "update", name, "-", stdin=texts[name].replace("); INSERT", f"{option}); -- edited\nINSERT"))
 
@@ -122,7 +126,9 @@ def test_a_stored_output_keeps_its_form_until_its_owner_chooses(bin_dir):
     with Cluster(programs_of("38eb943d6"), controllers=1, deliveries=0, analysts=1, archivists=0) as c:
         create(c, texts)
         enter_and_leave(1, plain="none", upsert="row", chosen="row")
-        c.upgrade(bin_dir)
+        c.upgrade(bin_dir, finishes=False)
+        wait_for("the check names those that must choose", 60, lambda: announced() == {"plain", "feed", "upsert"})
+        c.finish_upgrade()
         wait_until_corrected(c, *texts)
         enter_and_leave(2, plain="none", upsert="row", chosen="row")
         assert "form of its outputs" in c.run(f"{programs_of('38eb943d6')}/weirctl", "sql", "scale", "plain", "2", check=False).stderr

@@ -159,6 +159,22 @@ static bool holds_table(const struct plan *plan, struct bytes source)
     return holds;
 }
 
+/* Whether each shard begins with the first record that it ever got. So does an old stream that was filled today. */
+static bool has_first_records(const struct preparation *p, const struct weir_stream *stream)
+{
+    struct weir_error doubt = {0};
+    bool has = admin_stream_deleted_ms(stream) == 0 && !is_stream_cut(stream, &doubt);
+    for (uint32_t i = 0; has && doubt.status == WEIR_OK && i < stream->shard_count; i++) {
+        const uint64_t stored = weir_stream_records_from(stream, i, 0);
+        struct weir_records *oldest = stored > 0 ? read_oldest(p, stream, i, 0, &doubt) : NULL;
+        has = stored == 0 ||
+              (oldest && oldest->count > 0 &&
+               weir_stream_records_from(stream, i, oldest->records[0].position.offset) == stored);
+        weir_records_free(oldest);
+    }
+    return has && doubt.status == WEIR_OK;
+}
+
 enum weir_status check_tables_are_whole(const struct preparation *p,
                                         const struct definition_body *body,
                                         const struct plan *before, struct weir_error *error)
@@ -176,7 +192,8 @@ enum weir_status check_tables_are_whole(const struct preparation *p,
             WEIR_OK) {
             return error->status;
         }
-        const bool is_whole = find_retained(&fresh, input, stream, &doubt).from_ms == 0;
+        const bool is_whole = find_retained(&fresh, input, stream, &doubt).from_ms == 0 ||
+                              has_first_records(p, stream);
         weir_stream_free(stream);
         if (!is_whole && doubt.status != WEIR_OK) {
             return call_fail(error, doubt.status, doubt.text);

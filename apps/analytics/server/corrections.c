@@ -94,6 +94,13 @@ static bool correct_with_plan(struct server *server, struct candidate *c, struct
         return true;
     }
     out->verdict = c->forecast.changes_results ? VERDICT_CHANGES : VERDICT_SAME;
+    out->obstacle[0] = '\0';
+    for (const struct plan_output *o = plan->outputs; o < plan->outputs + plan->output_count; o++) {
+        if (o->may_keep_stale_rows) {
+            (void)snprintf(out->obstacle, sizeof(out->obstacle), FLOW_SQL_STALE "%.*s",
+                           NAME_ARGUMENTS(o->target));
+        }
+    }
     if (server->is_upgraded && can_take_over(c)) {
         store_correction(server, c);
     }

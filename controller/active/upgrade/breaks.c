@@ -131,6 +131,12 @@ static void add_sql_break(struct controller *c, const Weir__Definition *row, str
             found, "SQL application", row->name, "%s",
             "no worker has checked yet whether its state carries over to the new rules: check again when every weir-analyst is upgraded and runs");
     }
+    if (verdict != VERDICT_HELD && why.size > 0) {
+        breaks_add(
+            found, "SQL application", row->name,
+            "%.*s, which will be a problem in health until you choose 'deletions' with weirctl sql update",
+            (int)why.size, (const char *)why.data);
+    }
 }
 
 void sql_rules_breaks(struct controller *c, struct breaks *found)

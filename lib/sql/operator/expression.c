@@ -52,6 +52,7 @@ const char *fault_name(enum fault fault)
                                         [FAULT_INVALID_ARGUMENT] = "INVALID_ARGUMENT",
                                         [FAULT_LATE_ROW] = "LATE_ROW",
                                         [FAULT_FUTURE] = "INVALID_ARGUMENT",
+                                        [FAULT_NO_KEY] = "INVALID_ARGUMENT",
                                         [FAULT_STEPS] = "INVALID_ARGUMENT",
                                         [FAULT_UNNEST] = "INVALID_ARGUMENT",
                                         [FAULT_TEXT] = "OVERFLOW",

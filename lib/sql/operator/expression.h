@@ -18,6 +18,7 @@ enum fault {
     FAULT_LIST,         /* LISTAGG or ARRAY_AGG beyond STRING_LENGTH_MAX */
     FAULT_BACKTRACKING, /* beyond the limits of pattern.c */
     FAULT_FUTURE,       /* of AS ROWTIME: see op.ahead_ms */
+    FAULT_NO_KEY,       /* see project_requires_key() */
     FAULT_MEMORY,       /* ends the application */
 };
 

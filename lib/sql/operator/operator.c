@@ -178,7 +178,8 @@ struct project {
     struct op op;
     struct expression *const *columns;
     size_t count;
-    size_t completed; /* see project_completes_key(); 0: none */
+    size_t completed;          /* see project_completes_key(); 0: none */
+    size_t required, deletion; /* see project_requires_key(); 0: none */
     bool retimed;
     int64_t last;    /* time that was set */
     int64_t last_in; /* of the row that set it */
@@ -186,17 +187,27 @@ struct project {
     const struct column *room; /* for those of `out` */
 };
 
+/* AS ROWTIME sorts nothing, so even a row that is a few seconds ahead makes the right ones late. Where those
+ * still arrive, it is the one to go: after a right row at 10:00:00, a row that says 10:00:25 at 10:00:01. If
+ * the only producer's clock is ahead, its rows pass. */
+static bool overtakes_right_rows(const struct project *project, int64_t time, int64_t arrival)
+{
+    return project->op.ahead_ms == CLOCK_SKEW_MS && project->last_in != INT64_MIN &&
+           project->last <= project->last_in && project->last_in < arrival &&
+           time - arrival > MS_SECOND && time - arrival > arrival - project->last_in;
+}
+
 /* Rows whose time is before that of the row before, or too far ahead. */
 static void refuse_late(struct project *project, const struct rows *rows,
                         const struct column *times)
 {
     EACH_ROW(rows, r)
     {
-        int64_t time = times->cells[r].integer;
+        int64_t time = times->cells[r].integer, arrival = batch_time(rows->batch, r);
         if (times->nulls[r]) {
             fault_set(rows, r, project->columns[COLUMN_TIME], FAULT_INVALID_ARGUMENT);
-        } else if (project->op.ahead_ms > 0 &&
-                   time > batch_time(rows->batch, r) + project->op.ahead_ms) {
+        } else if ((project->op.ahead_ms > 0 && time > arrival + project->op.ahead_ms) ||
+                   overtakes_right_rows(project, time, arrival)) {
             fault_set(rows, r, project->columns[COLUMN_TIME], FAULT_FUTURE);
         } else if (project->op.gets_stragglers) {
             continue; /* see emit_each() */
@@ -204,7 +215,19 @@ static void refuse_late(struct project *project, const struct rows *rows,
             fault_set(rows, r, project->columns[COLUMN_TIME], FAULT_LATE_ROW);
         } else if (rows->faults->kinds[r] == FAULT_NONE) {
             project->last = time;
-            project->last_in = batch_time(rows->batch, r);
+            project->last_in = arrival;
+        }
+    }
+}
+
+static void refuse_keyless(const struct project *project, const struct rows *rows)
+{
+    const struct column *columns = rows->batch->columns;
+    EACH_ROW(rows, r)
+    {
+        if (columns[project->required].nulls[r] &&
+            !(project->deletion && column_is_true(&columns[project->deletion], r))) {
+            fault_set(rows, r, project->columns[project->required], FAULT_NO_KEY);
         }
     }
 }
@@ -257,6 +280,9 @@ static void project_rows(struct op *op, unsigned side, const struct rows *rows)
     if (project->retimed) {
         refuse_late(project, rows, results[COLUMN_TIME]);
     }
+    if (project->required) {
+        refuse_keyless(project, rows);
+    }
     if (op->faults.count > 0) {
         left.count = operator_settle(op, rows, good);
         left.selection = good;
@@ -297,6 +323,13 @@ static bool project_partition(const struct op *op, const bool *const in[2], bool
 void project_completes_key(struct op *op, size_t column)
 {
     CONTAINER_OF(op, struct project, op)->completed = column;
+}
+
+void project_requires_key(struct op *op, size_t column, size_t deletion)
+{
+    struct project *project = CONTAINER_OF(op, struct project, op);
+    project->required = column;
+    project->deletion = deletion;
 }
 
 static void retimed_persist(struct op *op, struct archive *archive)

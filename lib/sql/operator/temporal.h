@@ -32,3 +32,5 @@ void temporal_freeze(struct op *op);
 /* Says of a projection of a table's rows that its last column is their key: `column`, unless that is
  * NULL. Rows where it is go to all tasks (plan/partition.h), so both count as one value. */
 void project_completes_key(struct op *op, size_t column);
+/* Rejects the rows in which this column is NULL, unless the column `deletion` (0: none) is true. */
+void project_requires_key(struct op *op, size_t column, size_t deletion);

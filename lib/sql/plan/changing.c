@@ -250,6 +250,28 @@ static void mark_key_column(struct plan *plan, const struct visible *column)
     }
 }
 
+/* The reader cannot reject a row whose key is computed. The partition key has its own form for NULL. */
+static bool require_computed_key(struct planner *planner, const struct statement *table,
+                                 const struct visible *column, struct relation *rows)
+{
+    const struct definition *d = table->columns;
+    while (d && d->name.data != column->name.data) {
+        d = d->next;
+    }
+    if (!d || !d->computed || mentions_name(d->computed, bytes_of_string("PARTITION_KEY"))) {
+        return true;
+    }
+    if (planner->plan->rules < SQL_RULES_9) {
+        planner->plan->lacks_correction = true;
+        return true;
+    }
+    if (!relation_extend(planner, rows, NULL)) {
+        return false;
+    }
+    project_requires_key(rows->feed, column->index, rows->retraction);
+    return true;
+}
+
 bool plan_reads_keys(const struct plan *plan)
 {
     bool has_keys = false;
@@ -298,6 +320,9 @@ static bool find_key(struct planner *planner, const struct statement *table, str
         column->key_part = i + 1;
         if (!planner->script->is_ksqldb || names->count > 1) {
             mark_key_column(planner->plan, column);
+        }
+        if (!require_computed_key(planner, table, column, rows)) {
+            return false;
         }
     }
     rows->has_key = true;

@@ -304,7 +304,7 @@ void rounded_time_note_differences(const struct binder *binder, const struct nod
 {
     const struct relation *rows = binder->relation;
     if (binder->planner->has_event_time && rows->own_time && !rows->at_window_ends &&
-        rounds_time(binder, term)) {
+        (rounds_time(binder, term) || copies_event_time(binder, term))) {
         plan_note_difference(binder->planner, term->place, DIFFERENCE_LATE_GROUP);
     }
 }

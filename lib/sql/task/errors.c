@@ -245,6 +245,9 @@ static uint32_t line_of(const struct flow_fault *fault)
     return has_place(fault) ? fault->where->line : fault->at->line;
 }
 
+#define FUTURE_ADVICE \
+    "; correct its producer's clock or zone, or allow it with FUTURE in a WATERMARK"
+
 struct bytes errors_fault_message(const struct flow_fault *fault, bool with_values,
                                   struct arena *arena)
 {
@@ -253,7 +256,8 @@ struct bytes errors_fault_message(const struct flow_fault *fault, bool with_valu
         [FAULT_OVERFLOW] = "the result does not fit its type",
         [FAULT_INVALID_ARGUMENT] = "invalid argument",
         [FAULT_LATE_ROW] = "the row's time is earlier than that of the previous row",
-        [FAULT_FUTURE] = "the row's time is in the future",
+        [FAULT_FUTURE] = "the row's time is in the future" FUTURE_ADVICE,
+        [FAULT_NO_KEY] = "a computed column of the PRIMARY KEY has no value",
         [FAULT_STEPS] = "the row exceeds",
         [FAULT_UNNEST] = "the rows that UNNEST makes of this row exceed",
         [FAULT_LIST] = "the result of ARRAY_AGG or LISTAGG exceeds the limit of 10 MiB",
@@ -268,7 +272,7 @@ struct bytes errors_fault_message(const struct flow_fault *fault, bool with_valu
         fault_describe(fault->where, fault->batch, fault->row, values);
     }
     const char *text = fault->lacks_time ? "the row has no time" : texts[fault->fault];
-    char late[96];
+    char late[160];
     if (fault->text) {
         text = fault->text;
     } else if (fault->fault == FAULT_STEPS || fault->fault == FAULT_UNNEST) {
@@ -281,7 +285,7 @@ struct bytes errors_fault_message(const struct flow_fault *fault, bool with_valu
                        strcmp(fault->at->kind->name, "watermark") == 0 ? "WATERMARK" : "WITHIN");
         text = late;
     } else if (fault->ahead_ms > 0) {
-        (void)snprintf(late, sizeof(late), "the row's time is %.3f s in the future",
+        (void)snprintf(late, sizeof(late), "the row's time is %.3f s in the future" FUTURE_ADVICE,
                        (double)fault->ahead_ms / MS_SECOND);
         text = late;
     }

@@ -126,11 +126,11 @@ static bool fits(struct plan *plan, const struct plan_output *output, const stru
     const struct plan_stream *stream = &plan->streams[output->stream];
     AUTO(json_release) struct json record = {.compact = true};
     size_t key_size = output_write(plan, output, rows, row, &record);
-    char text[256];
+    char text[384];
     if (!key_fits(stream, output, rows, row)) {
         (void)snprintf(
             text, sizeof(text),
-            "the row's key has %zu bytes in the stream %.*s, but must be 1 to %d bytes of UTF-8",
+            "the row's key has %zu bytes in the stream %.*s, but must be 1 to %d bytes of UTF-8: replace such keys, as with NULLIF(k, '')",
             key_size, NAME_ARGUMENTS(output->target), KEY_BYTES_MAX);
     } else if (record.failed || record.out.size > RECORD_BYTES_MAX) {
         (void)snprintf(text, sizeof(text),
