@@ -90,7 +90,6 @@ def test_a_row_with_its_time_moves_between_the_parts_of_a_union(replay):
 
 
 @pytest.mark.main
-@pytest.mark.main
 @pytest.mark.parametrize("key", ["k", "k, g"])
 def test_a_row_whose_computed_key_is_null_is_rejected(bin_dir, tmp_path, key):
     (tmp_path / "sql").write_text(f"""CREATE TABLE t (mail STRING, g INT, v INT, k AS LOWER(mail), PRIMARY KEY ({key}) NOT ENFORCED);
@@ -102,6 +101,7 @@ def test_a_row_whose_computed_key_is_null_is_rejected(bin_dir, tmp_path, key):
     assert [row.get("total") for row in rows] == [1, None, 101, 100] and "PRIMARY KEY has no value" in rows[1]["MESSAGE"]
 
 
+@pytest.mark.main
 def test_the_latest_row_of_a_key_counts(replay):
     records = [{"id": n, "g": 1, "v": n} for n in (5, 9, 2, 7)] + [{"id": n, "__deleted": True} for n in (9, 7, 2, 5)]
     caused, _ = replay(f"{INPUT}{OUTPUT} INSERT INTO o SELECT g, v FROM t", records)
