@@ -200,7 +200,7 @@ PUBLIC = ("lib/serde/framed.h", "lib/serde/resolve.h", "lib/serde/value.h", "lib
           "client/admin/audit.h", "client/admin/token.h", "client/admin/whole.h", "client/admin/kafka_groups.h", "lib/team/stream_limits.h",
           "broker/stream/api/ordered.h", "broker/stream/shard/ordinals.h",
           "broker/stream/shard/floor.h", "client/admin/trim.h", "client/queue/by_id.h",
-          "client/admin/empty_shard.h", "controller/gateway/key_pairs.h",
+          "client/admin/empty_shard.h", "client/admin/undo.h", "controller/gateway/key_pairs.h",
           "controller/gateway/verifiers.h",
           "controller/core/election/backlog.h",
           "apps/topics/server/topics.h", "apps/worker/watch.h", "broker/queue/core/queue.h",

@@ -24,7 +24,7 @@ weir_library(client_program
             cluster/balance.c cluster/bundle.c cluster/certificates.c cluster/replace_ca.c cluster/controllers.c cluster/events.c
             cluster/disks.c cluster/figures.c cluster/limits.c cluster/moves.c cluster/skip_damage.c cluster/teams.c
             cluster/operate.c cluster/processes.c cluster/top.c cluster/top_json.c cluster/upgrade_check.c cluster/way_back.c
-            archive/change.c archive/recovery_key.c archive/recover.c archive/show.c archive/skip.c site/lost.c site/lost_topics.c site/drill.c site/start.c site/status.c site/switch.c console/console.c health/health.c health/acknowledge.c
+            archive/change.c archive/recovery_key.c archive/recover.c archive/show.c archive/skip.c archive/undo.c site/lost.c site/lost_topics.c site/drill.c site/start.c site/status.c site/switch.c console/console.c health/health.c health/acknowledge.c
             login/browser.c login/device.c login/exchange.c login/https.c login/provider.c login/saved.c profile/file.c iam/login.c
             iam/certificate.c iam/endpoint.c iam/iam.c iam/iam_account.c iam/iam_audit.c iam/iam_import.c iam/iam_test.c iam/iam_words.c
             iam/audit_archived.c iam/audit_events.c iam/iam_providers.c iam/iam_review.c iam/keyring.c iam/keys.c iam/team_policy.c

@@ -81,7 +81,13 @@ static void serve_for_broker(void *context, struct session_call *call)
 
 static const Weir__QueueRow *find_row(void *context, uint64_t queue)
 {
-    return catalog_get(context, queue);
+    const struct server_loop *l = context;
+    return catalog_get(l->view.catalog, queue);
+}
+
+static struct session *find_controller(void *context)
+{
+    return uplink_controller(context);
 }
 
 static void on_row_changed(struct catalog_listener *listener, const Weir__QueueRow *before,
@@ -113,7 +119,8 @@ enum status routing_open(struct server_loop *l, struct error *error)
                                     .find_row = find_row,
                                     .history = l->history,
                                     .quotas = l->quotas,
-                                    .context = l->view.catalog};
+                                    .controller_session = find_controller,
+                                    .context = l};
     random_fill(&options.seed, sizeof(options.seed));
     l->front = front_new(&options);
     l->relays = relays_new(&l->router, l->view.catalog, l->front);

@@ -4,6 +4,7 @@
 #include "base/cleanup.h"
 #include "client/admin/admin.h"
 #include "client/admin/empty_shard.h"
+#include "client/admin/undo.h"
 #include "client/admin/whole.h"
 #include "client/handle/result.h"
 #include "proto/schema/archive.pb-c.h"
@@ -136,23 +137,25 @@ enum weir_status weir_archive_skip_count(struct weir_client *client,
 /* ---- recoveries ---- */
 
 /* A dry run comes first in any case: afterwards nobody knows what was lost. */
-static enum weir_status recover(struct weir_client *client, Weir__ArchiveControl *body,
-                                unsigned flags, uint32_t timeout_ms,
-                                struct weir_archive_recovered *out, struct weir_error *error)
+enum weir_status admin_archive_undo(struct weir_client *client, Weir__ArchiveControl *body,
+                                    unsigned flags, uint32_t timeout_ms, struct arena *arena,
+                                    struct weir_archive_recovered *out,
+                                    const Weir__ArchiveUndos__Item **out_undone,
+                                    struct weir_error *error)
 {
-    AUTO(arena_release) struct arena arena = {0};
     body->accept_loss = (flags & WEIR_ARCHIVE_ACCEPT_LOSS) != 0;
     body->recovery->insist = (flags & WEIR_ARCHIVE_INSIST) != 0;
     body->recovery->is_dry_run = true;
     struct admin_read read = {.method = RPC_ARCHIVE_CONTROL,
                               .body = &body->base,
                               .reply_type = &weir__archive_recovered__descriptor,
-                              .arena = &arena};
+                              .arena = arena};
     enum weir_status status = admin_read(client, &read, timeout_ms, error);
     if (status != WEIR_OK) {
         return status;
     }
     const Weir__ArchiveRecovered *reply = read.reply;
+    *out_undone = reply->undone;
     *out = (struct weir_archive_recovered){.shards = reply->shards,
                                            .retention_hours = reply->retention_hours,
                                            .safe_ms = reply->safe_ms,
@@ -164,6 +167,15 @@ static enum weir_status recover(struct weir_client *client, Weir__ArchiveControl
     return (flags & WEIR_ARCHIVE_DRY_RUN) != 0
                ? WEIR_OK
                : admin_ask(client, &question, ADMIN_WAIT(timeout_ms, NULL, error));
+}
+
+static enum weir_status recover(struct weir_client *client, Weir__ArchiveControl *body,
+                                unsigned flags, uint32_t timeout_ms,
+                                struct weir_archive_recovered *out, struct weir_error *error)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    const Weir__ArchiveUndos__Item *undone = NULL;
+    return admin_archive_undo(client, body, flags, timeout_ms, &arena, out, &undone, error);
 }
 
 enum weir_status weir_archive_recover_shard(struct weir_client *client, const char *stream,
@@ -201,6 +213,7 @@ enum weir_status weir_archive_undo(struct weir_client *client, const char *strea
     Weir__ArchiveRecovery recovery = WEIR__ARCHIVE_RECOVERY__INIT;
     Weir__ArchiveControl body = WEIR__ARCHIVE_CONTROL__INIT;
     recovery.new_name = admin_text(new_name);
+    recovery.is_stream = true;
     body.action = WEIR__ARCHIVE_CONTROL__ACTION__UNDO;
     body.stream = admin_text(stream);
     body.recovery = &recovery;

@@ -13,7 +13,7 @@ weir_library(controller_active
             queues/ledgers.c queues/queue_feed.c queues/queue_upkeep.c queues/space.c queues/surveys.c queues/topic_archives.c
             queues/topic_space.c
             archive/archive.c archive/archive_change.c archive/archive_cover.c archive/archive_disks.c archive/archive_recovery.c
-            archive/archive_keys.c archive/archive_recovery_key.c archive/archive_safe.c archive/archive_status.c archive/archive_sync.c archive/escrow_feed.c archive/escrow_page.c
+            archive/archive_keys.c archive/archive_recovery_key.c archive/archive_safe.c archive/archive_status.c archive/archive_sync.c archive/archive_undo.c archive/escrow_feed.c archive/escrow_page.c
             archive/escrow_return.c
             site/archive_calls.c site/site.c site/site_claims.c site/site_holdings.c site/site_lost.c site/site_switch.c site/standby.c
             site/standby_control.c site/standby_reports.c

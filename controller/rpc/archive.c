@@ -131,6 +131,67 @@ static void note_exception(struct controller *c, const struct db_stream *stream)
     command_of_ours(c, &COMMAND(DEFINITION, definition, &body), 1);
 }
 
+static void list_undos(struct controller *c, struct session_call *call, const char *prefix)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    Weir__ArchiveUndos undos = WEIR__ARCHIVE_UNDOS__INIT;
+    if (archive_undo_list(c, prefix, &arena, &undos)) {
+        queues_reply(c, call, &undos.base);
+    } else {
+        reply_no_memory(call);
+    }
+}
+
+static void reply_undone(struct controller *c, struct session_call *call,
+                         const Weir__QueueResult *result)
+{
+    (void)c;
+    (void)result;
+    reply_empty(call);
+}
+
+static void await_brokers(struct controller *c, struct session_call *call, struct bytes body)
+{
+    queues_await_brokers(c, call, body, reply_undone);
+}
+
+/* False: the request is not about a queue. */
+static bool undo_queue(struct controller *c, struct session_call *call,
+                       const Weir__ArchiveControl *in)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    Weir__ArchiveRecovered recovered = WEIR__ARCHIVE_RECOVERED__INIT;
+    Weir__ArchiveUndos__Item item;
+    struct error error;
+    if (in->action != WEIR__ARCHIVE_CONTROL__ACTION__UNDO || in->recovery == NULL ||
+        is_repeated(c, in)) {
+        return false;
+    }
+    const Weir__QueueRow *row = archive_undo_find_queue(c, in, &arena);
+    if (row == NULL && !in->recovery->is_queue) {
+        return false;
+    }
+    if (archive_undo_check_queue(c, in, row, &item, &error) != STATUS_OK) {
+        session_reply_error(call, error.status, NULL, "%s", error.text);
+    } else if (in->recovery->is_dry_run) {
+        recovered.undone = &item;
+        recovered.until_ms = item.until_ms;
+        reply_message(call, &recovered.base);
+    } else {
+        Weir__CmdQueue__Undo undo = WEIR__CMD_QUEUE__UNDO__INIT;
+        Weir__CmdQueue queue = WEIR__CMD_QUEUE__INIT;
+        undo.queue = row->id;
+        undo.time_ms = item.time_ms;
+        undo.name = in->recovery->new_name[0] != '\0' ? in->recovery->new_name : in->stream;
+        queue.undo = &undo;
+        queues_prepare(c, &queue);
+        Weir__Command command = COMMAND(QUEUE, queue, &queue);
+        command.request = in->request;
+        command_for_call(c, call, &command, 1, await_brokers);
+    }
+    return true;
+}
+
 void handle_archive_control(struct controller *c, struct session_call *call,
                             Weir__ArchiveControl *in)
 {
@@ -139,7 +200,19 @@ void handle_archive_control(struct controller *c, struct session_call *call,
         count_skip(c, call, in);
         return;
     }
+    if (in->action == WEIR__ARCHIVE_CONTROL__ACTION__LIST_UNDOS) {
+        list_undos(c, call, in->stream);
+        return;
+    }
+    if (undo_queue(c, call, in)) {
+        return;
+    }
+    if (in->recovery != NULL) {
+        in->recovery->is_stream = in->recovery->is_queue = false;
+    }
+    Weir__ArchiveUndos__Item undone = WEIR__ARCHIVE_UNDOS__ITEM__INIT;
     Weir__ArchiveRecovered recovered = WEIR__ARCHIVE_RECOVERED__INIT;
+    recovered.undone = in->action == WEIR__ARCHIVE_CONTROL__ACTION__UNDO ? &undone : NULL;
     if (check(c, in, &recovered, &error) != STATUS_OK) {
         session_reply_error(call, error.status, NULL, "%s", error.text);
         return;

@@ -114,6 +114,7 @@ bool judge_queue_control(struct judgment *j, const Weir__QueueControl *in)
                    : judge_rule(j, ACCESS_sqs_ListQueues, all_queues);
     case WEIR__QUEUE_CONTROL__ACTION__LEDGERS:
         return judge_rule(j, ACCESS_weir_DescribeCluster, access_cluster);
+    case WEIR__QUEUE_CONTROL__ACTION__PURGE:
     case WEIR__QUEUE_CONTROL__ACTION__PARTS:
     case WEIR__QUEUE_CONTROL__ACTION__ADOPT:
     case WEIR__QUEUE_CONTROL__ACTION__NONE:

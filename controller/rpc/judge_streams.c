@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "base/stream_name.h"
+#include "controller/active/archive/archive.h"
 #include "controller/rpc/judgment.h"
 #include "lib/iam/rights/resource.h"
 #include "lib/kafka_topic/settings.h"
@@ -289,9 +290,11 @@ bool judge_archive_control(struct judgment *j, const Weir__ArchiveControl *in)
         if (in->recovery != NULL && in->recovery->new_name[0] != '\0') {
             return judge_reject(
                 j, STATUS_DENIED,
-                "only an administrator's certificate may rename a stream: policies would no longer cover its records");
+                "only an administrator's certificate may rename a stream or queue: policies would no longer cover its data");
         }
-        return allows_on_stream(j, ACCESS_weir_ArchiveStream, in->stream);
+        return archive_undo_find_queue(j->c, in, j->arena) != NULL
+                   ? judge_rule(j, ACCESS_weir_OperateCluster, access_cluster)
+                   : allows_on_stream(j, ACCESS_weir_ArchiveStream, in->stream);
     case WEIR__ARCHIVE_CONTROL__ACTION__RECOVER_SHARD:
         return judge_reject(j, STATUS_DENIED,
                             "forcing a recovery takes a certificate of the role admin");
@@ -302,6 +305,7 @@ bool judge_archive_control(struct judgment *j, const Weir__ArchiveControl *in)
         return allows_on_stream(j, ACCESS_weir_ReduceArchive, in->stream);
     case WEIR__ARCHIVE_CONTROL__ACTION__REINITIALIZE:
         return judge_rule(j, ACCESS_weir_ReduceArchive, access_cluster) && allows_affecting_all(j);
+    case WEIR__ARCHIVE_CONTROL__ACTION__LIST_UNDOS:
     case WEIR__ARCHIVE_CONTROL__ACTION__UNSET:
     case WEIR__ARCHIVE_CONTROL__ACTION__ADOPT:
     case WEIR__ARCHIVE_CONTROL__ACTION__ALLOW_FEWER_ZONES:

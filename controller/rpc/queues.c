@@ -161,6 +161,9 @@ static enum status check_policy(const Weir__QueueControl *in, struct error *erro
 static enum status check_change(const struct session_call *call, const Weir__QueueControl *in,
                                 struct error *error)
 {
+    if (in->action == WEIR__QUEUE_CONTROL__ACTION__PURGE && call->caller.role == RPC_ROLE_BROKER) {
+        return STATUS_OK; /* it asks only from version 9 of commands on */
+    }
     if ((unsigned)in->action > WEIR__QUEUE_CONTROL__ACTION__ADOPT ||
         in->given >> QUEUE_SETTING_END != 0) {
         return error_set(error, STATUS_UNSUPPORTED, "the controllers do not know this change yet");

@@ -10,6 +10,14 @@ enum {
     ARCHIVE_STUCK_MS = 10000, /* a shard holds cuts back for at most so long */
 };
 
+/* For how long the store has states (A16). The objects that one reaches stay for `keep` after it, and a
+ * restore needs some of that time. */
+static inline uint64_t archive_state_life_ms(uint64_t keep_ms)
+{
+    enum { MARGIN_MS = 2 * 3600 * 1000 };
+    return keep_ms > 2 * (uint64_t)MARGIN_MS ? keep_ms - MARGIN_MS : keep_ms / 2;
+}
+
 /* What a line has of Weir's own logs after this time was given up by a restore. */
 struct archive_cut {
     uint64_t line, time_ms;

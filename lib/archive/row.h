@@ -19,7 +19,8 @@ enum {
     ARCHIVE_LAG_MS = 60 * 1000,
     ARCHIVE_LAG_MS_MIN = 1000,
     ARCHIVE_LAG_MS_MAX = 3600 * 1000,
-    ARCHIVE_KEEP_MS = 24 * 3600 * 1000,
+    ARCHIVE_KEEP_MS = 7 * 24 * 3600 * 1000,
+    ARCHIVE_KEEP_MS_OF_1_3 = 24 * 3600 * 1000, /* the default until command version 9 */
     ARCHIVE_KEEP_MS_MIN = 1000,
     ARCHIVE_KEEP_MS_MAX = 7 * 24 * 3600 * 1000,
     ARCHIVE_LOCAL_S = 24 * 3600,

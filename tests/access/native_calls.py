@@ -276,6 +276,7 @@ def archive():
     yield change("weir_ReduceArchive AFFECTED=stream", "weirctl archive skip {stream} 0 --dry-run", given=archived, changes=None)
     yield change("weir_ArchiveStream AFFECTED=stream", "weirctl archive undo {stream}",
                  given=(*archived, "weirctl stream retention {stream} 2"))
+    yield look("weir_OperateCluster", "weirctl archive undoable", given="archive", is_released=False)
     yield change("weir_ReduceArchive AFFECTED=stream", "weirctl archive reinitialize --accept-loss", given=archived, changes=None)
     yield change("weir_DeleteArchivedRecords AFFECTED=stream", "weirctl stream archive {stream} --off --accept-loss", given=archived)
 

@@ -47,7 +47,7 @@ def archived(bin_dir, kind="", lag="1s", keep="2s", settings=(), direct=False, c
         archive = Archive(cluster, store or Folder(cluster), way)
         is_named = not covers_all and "--no-all" in cluster.run("weirctl", "archive", "set", "--help").stdout
         cluster.run("weirctl", "archive", "set", *["--no-all"] * is_named, "--target", "lake", *archive.store.bucket,
-                    "--prefix", PREFIX, "--lag", lag, "--keep", keep)
+                    "--prefix", PREFIX, "--lag", lag, *(["--keep", keep] if keep else []))
         yield archive
         cluster.no_reports()
 

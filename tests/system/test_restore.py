@@ -36,7 +36,7 @@ from markdown import section
 
 STORE = os.environ.get("WEIR_TEST_STORE", "")
 BROKERS = ("broker-1", "broker-2", "broker-3")
-UNDO = "A deleted stream, or a shortened retention"
+UNDO = "Undoing a mistake"
 COPY = """CREATE INPUT i ("n" INTEGER) FROM STREAM 'source' FORMAT JSON; CREATE STREAM o ("n" INTEGER);
     CREATE PUMP p AS INSERT INTO o SELECT STREAM "n" FROM i; CREATE OUTPUT FROM o TO STREAM 'sink' FORMAT JSON;"""
 
@@ -1151,9 +1151,10 @@ def test_a_deleted_stream_comes_back(archive):
     newest_ms = max(map(int, cluster.run("weir", "get", "orders", "--format", r"%T\n").stdout.split()))
     assert "nothing to undo" in rejection(archive, "archive undo orders")
     ctl(archive, "stream delete orders")
-    dry_run, undo = page(UNDO)
+    listing, dry_run, undo = page(UNDO)
+    assert "orders" in cluster.run(*listing).stdout
     assert cluster.json(*dry_run)["shards"] == 3 and not archive.status()["streams"]
-    assert "all checkpoints" in cluster.run(*dry_run).stdout
+    assert "go on where they were" in cluster.run(*dry_run).stdout
     cluster.run(*undo)
     wait_restored(archive)
     [restored] = archive.status()["restored"]

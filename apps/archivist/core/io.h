@@ -24,7 +24,8 @@ struct archive_block {
 struct archive_log {
     struct archive_tip start;
     uint64_t commit, pending_bytes, seal_end;
-    uint64_t floor; /* nobody needs what is below it; 0: there is no such offset */
+    uint64_t floor;       /* nobody needs what is below it; 0: there is no such offset */
+    uint64_t awaited_end; /* the leader would trim up to here, if the archive had that */
     uint64_t deleted_end, deleted_ordinal; /* of a topic: what was deleted; 0: nothing */
     uint32_t generation;
     bool has_tip;

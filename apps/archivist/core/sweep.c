@@ -7,7 +7,11 @@
 #include "base/idmap.h"
 #include "base/list.h"
 
-enum { CUT_FUTURE_MS = 6 * 3600 * 1000 }; /* no sweep takes so long */
+enum {
+    CUT_FUTURE_MS = 6 * 3600 * 1000,  /* no sweep takes so long */
+    ALL_STATES_MS = 12 * 3600 * 1000, /* older states are thinned ... */
+    THINNED_MS = 15 * 60 * 1000,      /* ... to the first of each such period */
+};
 
 bool archive_sweep_is_due(const struct archive_row *row, const struct archive_view *view)
 {
@@ -262,11 +266,54 @@ static enum status sweep_pack(void *context, const char *name, uint64_t bytes)
     return status == STATUS_OK ? job_remove(job, name) : job_is_damage(status) ? STATUS_OK : status;
 }
 
+struct thinned_state {
+    uint64_t time_ms, index;
+};
+
 struct states {
     struct archive_job *job;
     struct archive_name newest;     /* in the cluster's own line */
     struct archive_name consistent; /* ditto, of those that are not ahead of their records (A23) */
+    struct buf thinned; /* of struct thinned_state: those that stay of the listed line, by time */
+    size_t next;        /* the first of them whose cut has not been listed yet */
 };
+
+static void states_release(struct states *states)
+{
+    buf_release(&states->thinned);
+}
+
+static bool is_thinned(const struct archive_view *view, uint64_t time_ms)
+{
+    return time_ms + min_u64(view->keep_ms / 2, ALL_STATES_MS) < view->now_ms;
+}
+
+/* Listings are in the order of time, so every sweep chooses the same states. */
+static bool is_first_of_period(const struct states *states, uint64_t time_ms)
+{
+    const struct archive_view *view = &states->job->view;
+    const struct thinned_state *all = (const void *)states->thinned.data;
+    size_t count = states->thinned.size / sizeof(*all);
+    return time_ms + archive_state_life_ms(view->keep_ms) >= view->now_ms &&
+           (count == 0 || all[count - 1].time_ms / THINNED_MS != time_ms / THINNED_MS);
+}
+
+/* Whether it is the first cut that fits a thinned state. */
+static bool is_needed_cut(struct states *states, uint64_t time_ms, uint64_t index)
+{
+    const struct thinned_state *all = (const void *)states->thinned.data;
+    bool is_needed = false;
+    for (size_t i = states->next; i < states->thinned.size / sizeof(*all); i++) {
+        if (all[i].time_ms > time_ms) {
+            break;
+        }
+        if (index <= all[i].index) {
+            is_needed = true;
+            states->next = i + 1;
+        }
+    }
+    return is_needed;
+}
 
 static enum status note_state(void *context, const char *name, uint64_t bytes)
 {
@@ -285,14 +332,18 @@ static enum status note_state(void *context, const char *name, uint64_t bytes)
 static enum status sweep_state(void *context, const char *name, uint64_t bytes)
 {
     (void)bytes;
-    const struct states *states = context;
+    struct states *states = context;
     struct archive_job *job = states->job;
     uint64_t time_ms = archive_name_time(name);
     bool is_replaced = archive_name_line(name) == job->view.line
                            ? archive_state_is_newer(states->newest.text, name) &&
                                  strcmp(name, states->consistent.text) != 0
                            : states->newest.text[0] != '\0';
-    bool is_old = time_ms != 0 && is_replaced && time_ms + job->view.keep_ms / 2 < job->view.now_ms;
+    bool is_old = time_ms != 0 && is_replaced && is_thinned(&job->view, time_ms);
+    if (is_old && is_first_of_period(states, time_ms)) {
+        const struct thinned_state state = {time_ms, archive_name_index(name)};
+        return job_fail(job, buf_append(&states->thinned, &state, sizeof(state)), "a sweep");
+    }
     return is_old ? job_remove(job, name) : sweep_unfinished(job, name);
 }
 
@@ -300,10 +351,11 @@ static enum status sweep_state(void *context, const char *name, uint64_t bytes)
 static enum status sweep_cut(void *context, const char *name, uint64_t bytes)
 {
     (void)bytes;
-    const struct states *states = context;
+    struct states *states = context;
     struct archive_job *job = states->job;
     uint64_t time_ms = archive_name_time(name), state_ms = archive_name_time(states->newest.text);
-    bool is_old = time_ms < state_ms && time_ms + job->view.keep_ms / 2 < job->view.now_ms;
+    bool is_old = time_ms != 0 && time_ms < state_ms && is_thinned(&job->view, time_ms) &&
+                  !is_needed_cut(states, time_ms, archive_name_index(name));
     bool is_future = time_ms > max_u64(job->view.now_ms, state_ms) + CUT_FUTURE_MS;
     return time_ms != 0 && (is_old || is_future) ? job_remove(job, name)
                                                  : sweep_unfinished(job, name);
@@ -313,7 +365,7 @@ enum status archive_sweep_cluster(struct archive_job *job)
 {
     const struct archive_io *io = job->io;
     const struct archive_view *view = &job->view;
-    struct states states = {.job = job};
+    AUTO(states_release) struct states states = {.job = job};
     AUTO(pack_sweep_release) struct pack_sweep packs = {.job = job};
     if (view->is_restoring || view->state_ms == 0) {
         return STATUS_OK;
@@ -323,6 +375,7 @@ enum status archive_sweep_cluster(struct archive_job *job)
     size_t lines = 1 + (view->owns_old_lines ? view->old_line_count : 0);
     for (size_t i = 0; i < lines && status == STATUS_OK; i++) {
         uint64_t line = i == 0 ? view->line : view->old_lines[i - 1];
+        states.thinned.size = states.next = 0;
         status = io->list(io->context, archive_line_prefix(line, "state", "").text, sweep_state,
                           &states, &job->error);
         if (status == STATUS_OK) {

@@ -75,6 +75,7 @@ static bool piece_is_due(const struct archive_job *job, const struct archive_log
     return log->pending_bytes >= archive_piece_room(false) || log->seal_end != 0 ||
            log->generation > job->row.tip.generation ||
            max_u64(log->floor, job->tenure->floor.commit) > job->row.tip.end ||
+           log->awaited_end > job->row.tip.end ||
            (log->deleted_end > job->row.tip.end && age_ms >= view->lag_ms * 3 / 4) ||
            (log->pending_bytes >= ARCHIVE_PIECE_BYTES_MIN &&
             (age_ms >= view->lag_ms * 3 / 4 || job->tenure->safe_ms < view->flush_ms)) ||

@@ -65,7 +65,8 @@ struct search {
     size_t prefix_bytes;
     struct cipher_keys *keys; /* NULL: encrypted states stay so */
     bool refuses_clear;
-    bool is_quiet; /* a standby repeats the search, and tells nobody of what it has passed over */
+    uint64_t at_ms; /* later states do not count, and the cut is at this time; 0: neither */
+    bool is_quiet;  /* a standby repeats the search, and tells nobody of what it has passed over */
     struct json json;
     struct error error;
 };
@@ -280,6 +281,9 @@ static const struct found *fetch(struct search *s, const char *name, struct buf 
     (void)error_set(&s->error, STATUS_NOT_FOUND, "there is no state %s: --list shows them", name);
     for (size_t i = 0; i < s->states.count; i++) {
         const struct found *state = &s->states.items[i];
+        if (s->at_ms != 0 && archive_name_time(state->key) > s->at_ms) {
+            continue;
+        }
         if (name[0] != '\0' ? strcmp(name, name_of(state)) != 0
                             : archive_state_is_encrypted(state->key) !=
                                   archive_state_is_encrypted(s->states.items->key)) {
@@ -390,11 +394,11 @@ static enum status complete(struct search *s, const struct found *state, struct 
     AUTO(buf_release) struct buf old = {0};
     const struct found *consistent = NULL;
     enum status status = is_ahead(state) ? fetch_positions(s, state, &consistent, &old) : STATUS_OK;
-    status = status == STATUS_OK ? find_cut(s, state, out) : status;
+    status = status == STATUS_OK && s->at_ms == 0 ? find_cut(s, state, out) : status;
     if (status != STATUS_OK) {
         return status;
     }
-    uint64_t cut_ms = archive_name_time(out->best);
+    uint64_t cut_ms = s->at_ms != 0 ? s->at_ms : archive_name_time(out->best);
     if (stays_encrypted(s, state)) {
         AUTO(buf_release) struct buf chosen = *body;
         *body = (struct buf){0};
@@ -426,7 +430,7 @@ static void describe_cut(struct search *s, const char *cut)
 static enum status fetch_of_line(struct search *s, const char *line, const char *name,
                                  struct fetched_state *out)
 {
-    struct cut_search cut;
+    struct cut_search cut = {0};
     enum status status = search_line(s, line);
     if (status != STATUS_OK) {
         return status;
@@ -436,12 +440,13 @@ static enum status fetch_of_line(struct search *s, const char *line, const char 
         return s->error.status;
     }
     (void)copy_text(out->name, sizeof(out->name), name_of(state));
-    out->safe_ms = archive_name_time(cut.best[0] != '\0' ? cut.best : state->key);
+    out->safe_ms =
+        s->at_ms != 0 ? s->at_ms : archive_name_time(cut.best[0] != '\0' ? cut.best : state->key);
     return STATUS_OK;
 }
 
-enum status fetch_state_of_line(struct lane *lane, uint64_t line, const char *name,
-                                struct fetched_state *out, struct error *error)
+static enum status fetch_for_lane(struct lane *lane, uint64_t line, const char *name,
+                                  uint64_t at_ms, struct fetched_state *out, struct error *error)
 {
     char prefix[KEY_BYTES];
     AUTO(free_pointer) struct search *s = calloc(1, sizeof(*s));
@@ -449,6 +454,7 @@ enum status fetch_state_of_line(struct lane *lane, uint64_t line, const char *na
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
     s->is_quiet = true;
+    s->at_ms = at_ms;
     s->objects = lane->objects;
     s->keys = lane->worker->keys;
     s->target = lane->location.target;
@@ -462,6 +468,18 @@ enum status fetch_state_of_line(struct lane *lane, uint64_t line, const char *na
     founds_release(&s->states);
     explicit_bzero(&s->target, sizeof(s->target));
     return status;
+}
+
+enum status fetch_state_of_line(struct lane *lane, uint64_t line, const char *name,
+                                struct fetched_state *out, struct error *error)
+{
+    return fetch_for_lane(lane, line, name, 0, out, error);
+}
+
+enum status fetch_state_at(struct lane *lane, uint64_t line, uint64_t at_ms,
+                           struct fetched_state *out, struct error *error)
+{
+    return fetch_for_lane(lane, line, "", at_ms, out, error);
 }
 
 /* ---- the result ---- */

@@ -132,7 +132,8 @@ bool lane_begin(struct lane *lane, const struct slot *slot, struct archive_job *
         const Weir__ArchivedStream *stream = find_stream(worker, (uint32_t)(slot->row.shard >> 32));
         out->row = slot->row;
         out->view.packed_end = slot->packed_end;
-        out->view.is_own_log = stream != NULL && stream_is_internal(stream->name);
+        out->view.is_own_log =
+            worker->cuts_all || (stream != NULL && stream_is_internal(stream->name));
         out->view.is_ledger = stream != NULL && stream_is_ledger(stream->name);
         out->view.next_key = stream == NULL ? 0 : stream->next_key;
         out->view.encrypted_ms = stream == NULL ? 0 : stream->encrypted_ms;

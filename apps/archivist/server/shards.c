@@ -12,7 +12,8 @@ enum {
     RETRY_MS = 1000,
     CLOCK_SLACK_MS = 1000,
     SWEEP_LOOK_MS_MAX = 60000,
-    LAGS_PER_AUDIT = 10, /* at least */
+    CLUSTER_SWEEP_MS_MAX = 3600 * 1000, /* within the margin of archive_state_life_ms() */
+    LAGS_PER_AUDIT = 10,                /* at least */
 };
 
 /* ---- the table ---- */
@@ -399,7 +400,8 @@ void shards_sweep(struct lane *lane)
         release_packs(worker);
         store_retry_deletion(lane);
         worker_lock(worker);
-        if ((cluster_swept_ms == 0 || now_ms >= cluster_swept_ms + view.keep_ms / 4) &&
+        if ((cluster_swept_ms == 0 ||
+             now_ms >= cluster_swept_ms + min_u64(view.keep_ms / 4, CLUSTER_SWEEP_MS_MAX)) &&
             sweep_cluster(lane)) {
             cluster_swept_ms = now_ms;
         }

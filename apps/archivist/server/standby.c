@@ -113,6 +113,7 @@ static void standby_send_survey(struct standby *s)
         survey->lag_ms = primary->lag_ms;
         survey->safe_ms =
             max_u64(archive_name_time(primary->cut.text), archive_name_time(primary->state.text));
+        survey->oldest_ms = standby_oldest_ms(&s->lines, survey->safe_ms);
         survey->primary_commands = primary->commands;
     }
     survey->release = s->release;
@@ -300,6 +301,15 @@ static enum status standby_claim(struct standby *s, struct error *error)
                : STATUS_MORE;
 }
 
+/* An offer without a state ends the drill. As an error it would be in the way of a takeover. */
+static void standby_decline(struct standby *s, const Weir__SiteStart *next)
+{
+    weir__site_start__init(&s->offer);
+    s->offer.line = next->line;
+    s->request.offer = &s->offer;
+    s->offered_ms = clock_steady_ms();
+}
+
 static enum status standby_offer(struct standby *s, const Weir__SiteStart *next,
                                  struct error *error)
 {
@@ -308,6 +318,13 @@ static enum status standby_offer(struct standby *s, const Weir__SiteStart *next,
         return status == STATUS_MORE ? STATUS_OK : status;
     }
     status = standby_fetch_newest(s, next->is_planned ? next->state : "", error);
+    if (status == STATUS_OK && next->at_ms != 0) {
+        status = standby_fetch_at(s->lane, &s->lines, next->at_ms, &s->state, error);
+        if (status == STATUS_KEY_DENIED || status == STATUS_NOT_FOUND || status == STATUS_CORRUPT) {
+            standby_decline(s, next);
+            return STATUS_OK;
+        }
+    }
     if (status == STATUS_OK) {
         sha256_of(buf_bytes(&s->state.file), s->hash);
         weir__site_start__init(&s->offer);

@@ -16,6 +16,7 @@ struct standby_line {
     bool is_primary;                /* it is or was one: no drill, and no unconfirmed restore */
     struct claim rank;
     uint64_t lag_ms;
+    uint64_t first_ms, life_ms; /* of the oldest state that was listed; archive_state_life_ms() */
     uint32_t commands;
     char release[STANDBY_RELEASE_BYTES], target[STANDBY_TARGET_BYTES];
 };
@@ -36,6 +37,13 @@ NODISCARD enum status standby_follow_line(struct lane *lane, struct standby_line
 /* As fetch_state_of_line(), and notes in `line` what the state says. */
 NODISCARD enum status standby_fetch(struct lane *lane, struct standby_line *line, const char *name,
                                     struct fetched_state *out, struct error *error);
+
+/* fetch_state_at() of the line that was the primary's at that time. */
+NODISCARD enum status standby_fetch_at(struct lane *lane, const struct standby_lines *lines,
+                                       uint64_t at_ms, struct fetched_state *out,
+                                       struct error *error);
+/* The earliest time for which that can succeed, when the newest is `safe_ms`. */
+uint64_t standby_oldest_ms(const struct standby_lines *lines, uint64_t safe_ms);
 
 /* Fills in the survey's highest_number and claim: the highest final one, of `only_line` unless that is 0. */
 NODISCARD enum status standby_read_claims(struct lane *lane, uint64_t only_line,

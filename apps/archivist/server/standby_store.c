@@ -134,7 +134,9 @@ enum status standby_delete_line(struct lane *lane, uint64_t line, struct error *
 
 static enum status standby_note_state(void *context, const char *name)
 {
-    struct archive_name *newest = context;
+    struct standby_line *line = context;
+    struct archive_name *newest = &line->state;
+    line->first_ms = line->first_ms != 0 ? line->first_ms : archive_name_time(name);
     if (archive_name_time(name) != 0 && archive_state_is_newer(name, newest->text)) {
         (void)snprintf(newest->text, sizeof(newest->text), "%s", name);
     }
@@ -159,7 +161,7 @@ static enum status standby_list_states(struct lane *lane, struct standby_line *l
         (struct standby_listing){.prefix = archive_line_prefix(line->line, "state", "").text,
                                  .after = known.text[0] != '\0' ? known.text : NULL,
                                  .visit = standby_note_state,
-                                 .context = &line->state},
+                                 .context = line},
         error);
 }
 
@@ -228,6 +230,7 @@ enum status standby_fetch(struct lane *lane, struct standby_line *line, const ch
     line->is_primary = !site_is_unconfirmed(settings->site, settings->archive);
     line->rank = claim_standing_read(settings->site).rank;
     line->lag_ms = settings->archive->lag_ms;
+    line->life_ms = archive_state_life_ms(settings->archive->keep_ms);
     line->commands = settings->command_version;
     (void)snprintf(line->target, sizeof(line->target), "%s", settings->archive->target);
     standby_read_release(&out->file, line->release);
@@ -339,6 +342,30 @@ enum status standby_find_primary(struct lane *lane, struct standby_lines *lines,
     }
     lines->primary = status == STATUS_OK ? best : NULL;
     return status;
+}
+
+/* A replaced primary may have gone on for a while, so the highest line with a state counts. */
+enum status standby_fetch_at(struct lane *lane, const struct standby_lines *lines, uint64_t at_ms,
+                             struct fetched_state *out, struct error *error)
+{
+    const struct standby_line *best = NULL;
+    for (const struct standby_line *line = lines->all; line < lines->all + lines->count; line++) {
+        if (line->is_primary && line->first_ms <= at_ms &&
+            (best == NULL || standby_line_is_later(line, best))) {
+            best = line;
+        }
+    }
+    return best != NULL ? fetch_state_at(lane, best->line, at_ms, out, error)
+                        : error_set(error, STATUS_NOT_FOUND, "the store has no state of that time");
+}
+
+uint64_t standby_oldest_ms(const struct standby_lines *lines, uint64_t safe_ms)
+{
+    uint64_t first_ms = safe_ms;
+    for (const struct standby_line *line = lines->all; line < lines->all + lines->count; line++) {
+        first_ms = line->is_primary ? min_u64(first_ms, line->first_ms) : first_ms;
+    }
+    return max_u64(first_ms, safe_ms - min_u64(safe_ms, lines->primary->life_ms));
 }
 
 /* ---- claims ---- */

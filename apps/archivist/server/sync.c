@@ -261,6 +261,7 @@ static void take_cuts(struct worker *worker, const Weir__ArchiveSettings *in,
     worker->site.may_lack_claims = reply->settings != NULL && !archive_needs_claims(in);
     bool holds = in->line == view->line && view->cut_ms <= reply->time_ms;
     view->cut_ms = max_u64(holds ? view->cut_ms : 0, reply->cut_ms);
+    worker->cuts_all = in->cuts_all;
     view->restored_cut_count = min_u64(in->n_cuts, ARCHIVE_CUTS_MAX);
     for (size_t i = 0; i < in->n_cuts && i < ARCHIVE_CUTS_MAX; i++) {
         worker->restored_cuts[i] = (struct archive_cut){in->cuts[i]->line, in->cuts[i]->time_ms};

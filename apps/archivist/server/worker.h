@@ -184,6 +184,7 @@ struct worker {
     Weir__ArchivedState state;
     uint64_t applied_index, needed_index, stored_index;
     bool writes_cuts;
+    bool cuts_all;         /* as in ArchiveSettings */
     uint32_t audit_stream; /* 0: the audit logs are not copied */
     uint64_t flush_ms;     /* a state or a cut waits for the records from before; 0: none does */
     uint64_t flushed_ms, unstuck_ms; /* those that are there; the same without stuck shards */
@@ -464,6 +465,10 @@ struct fetched_state {
  * CORRUPT: there is none. KEY_DENIED: the worker lacks its key. */
 NODISCARD enum status fetch_state_of_line(struct lane *lane, uint64_t line, const char *name,
                                           struct fetched_state *out, struct error *error);
+
+/* The line's newest whole state from before `at_ms`, with a cut at that time. Errors as above. */
+NODISCARD enum status fetch_state_at(struct lane *lane, uint64_t line, uint64_t at_ms,
+                                     struct fetched_state *out, struct error *error);
 
 /* ---- standby.c ---- */
 

@@ -12,7 +12,7 @@
 #include "client/admin/empty_shard.h"
 #include "lib/flow/flow.h"
 
-static bool is_dry_run(const struct program *program)
+bool recover_is_dry_run(const struct program *program)
 {
     return args_given(&program->args, "--dry-run", 0) != NULL;
 }
@@ -23,14 +23,19 @@ static bool starts_empty(const struct program *program)
 }
 
 /* Of the results with shards, only that of a deletion has a time limit. */
-static bool loses_checkpoints(const struct weir_archive_recovered *result)
+static bool is_deletion(const struct recovered *r)
 {
-    return result->shards > 0 && result->until_ms != 0;
+    return r->result->shards > 0 && r->result->until_ms != 0;
+}
+
+static bool loses_checkpoints(const struct recovered *r)
+{
+    return is_deletion(r) && (r->undone == NULL || !r->undone->has_positions);
 }
 
 static unsigned flags_of(const struct program *program)
 {
-    return (is_dry_run(program) ? WEIR_ARCHIVE_DRY_RUN : 0U) |
+    return (recover_is_dry_run(program) ? WEIR_ARCHIVE_DRY_RUN : 0U) |
            (program->accept_loss ? WEIR_ARCHIVE_ACCEPT_LOSS : 0U) |
            (program->insist || program->force ? WEIR_ARCHIVE_INSIST : 0U);
 }
@@ -107,13 +112,14 @@ static void list_rewinds(struct program *program, const char *stream, struct jso
     }
 }
 
-static int print_json(struct program *program, const char *stream,
-                      const struct weir_archive_recovered *result)
+static int print_json(struct program *program, const struct recovered *r)
 {
+    const struct weir_archive_recovered *result = r->result;
+    const char *stream = r->stream;
     struct json json = {0};
     json_object_begin(&json, NULL);
     json_string(&json, "stream", stream);
-    json_bool(&json, "dry_run", is_dry_run(program));
+    json_bool(&json, "dry_run", recover_is_dry_run(program));
     json_number(&json, "shards", result->shards);
     json_number(&json, "retention_hours", result->retention_hours);
     json_number(&json, "safe_ms", result->safe_ms);
@@ -122,8 +128,19 @@ static int print_json(struct program *program, const char *stream,
     } else {
         json_number(&json, "lost_records", result->lost_records);
     }
-    json_bool(&json, "loses_checkpoints", loses_checkpoints(result));
+    json_bool(&json, "loses_checkpoints", loses_checkpoints(r));
     json_number(&json, "until_ms", result->until_ms);
+    if (is_deletion(r)) {
+        json_array_begin(&json, "queues");
+        for (const char *at = r->queues; *at != '\0'; at += strspn(at, " ")) {
+            char name[REWIND_BYTES];
+            size_t size = strcspn(at, " ");
+            (void)snprintf(name, sizeof(name), "%.*s", (int)size, at);
+            json_string(&json, NULL, name);
+            at += size;
+        }
+        json_array_end(&json);
+    }
     if (result->shards == 0) {
         json_array_begin(&json, "rewinds");
         list_rewinds(program, stream, &json);
@@ -133,8 +150,9 @@ static int print_json(struct program *program, const char *stream,
     return program_print_json(program, &json);
 }
 
-static void print_loss(const struct weir_archive_recovered *result)
+static void print_loss(const struct recovered *r)
 {
+    const struct weir_archive_recovered *result = r->result;
     char when[TEXT_TIME_BYTES];
     text_time(result->safe_ms, when);
     if (result->lost_records == UINT64_MAX) {
@@ -143,18 +161,36 @@ static void print_loss(const struct weir_archive_recovered *result)
         (void)printf("lost       %" PRIu64 " records as of the last reports", result->lost_records);
     }
     (void)printf(result->safe_ms != 0 ? ", and none from before %s\n" : "%.0s\n", when);
-    if (loses_checkpoints(result)) {
+    if (loses_checkpoints(r)) {
         (void)printf(
-            "           all checkpoints of native consumers and deliveries: they begin again at\n"
-            "           their start position\n");
+            "           all checkpoints of native consumers and deliveries, and the offsets of\n"
+            "           Kafka's groups: they begin again at their start position\n");
+    } else if (is_deletion(r)) {
+        (void)printf("readers    go on where they were\n");
+    }
+    if (r->queues[0] != '\0') {
+        (void)printf("queues     %s\n", r->queues);
     }
 }
 
-static int print(struct program *program, const char *stream,
-                 const struct weir_archive_recovered *result)
+void recover_print_raise(const Weir__ArchiveUndos__Item *undone)
 {
+    char before[TEXT_DURATION_BYTES], after[TEXT_DURATION_BYTES];
+    text_duration(undone->retention_s * 1000, before);
+    text_duration(undone->new_retention_s * 1000, after);
+    if (undone->retention_s != 0 && undone->new_retention_s > undone->retention_s) {
+        (void)printf("raised     the retention from %s to %s, so that nothing expires at once:\n"
+                     "           set it back when the readers have caught up\n",
+                     before, after);
+    }
+}
+
+int recover_print(struct program *program, const struct recovered *r)
+{
+    const struct weir_archive_recovered *result = r->result;
+    const char *stream = r->stream;
     if (program->json) {
-        return print_json(program, stream, result);
+        return print_json(program, r);
     }
     char retention[TEXT_DURATION_BYTES], until[TEXT_TIME_BYTES];
     text_retention(result->retention_hours, retention);
@@ -168,11 +204,14 @@ static int print(struct program *program, const char *stream,
     } else {
         (void)printf("shards     %u %s\n", result->shards,
                      starts_empty(program) ? "empty" : "from the archive");
-        print_loss(result);
+        print_loss(r);
     }
-    if (is_dry_run(program) && result->until_ms != 0) {
+    if (r->undone != NULL) {
+        recover_print_raise(r->undone);
+    }
+    if (recover_is_dry_run(program) && result->until_ms != 0) {
         (void)printf("\nNothing was changed. This is possible until %s.\n", until);
-    } else if (is_dry_run(program)) {
+    } else if (recover_is_dry_run(program)) {
         (void)printf("\nNothing was changed.\n");
     } else if (result->shards > 0 && !starts_empty(program)) {
         (void)printf("\nweirctl archive restore status shows the progress.\n");
@@ -192,16 +231,7 @@ int recover_without_survivor(struct program *program, const char *stream, uint32
     enum weir_status status = (starts_empty(program) ? admin_empty_shard
                                                      : weir_archive_recover_shard)(
         program->client, stream, shard, flags_of(program), program->timeout_ms, &result, &error);
-    return status == WEIR_OK ? print(program, stream, &result) : program_error(program, &error);
-}
-
-int run_archive_undo(struct program *program, const char *const *words)
-{
-    const char *new_name = args_given(&program->args, "--as", 0);
-    struct weir_archive_recovered result;
-    struct weir_error error;
-    return weir_archive_undo(program->client, words[0], new_name, flags_of(program),
-                             program->timeout_ms, &result, &error) == WEIR_OK
-               ? print(program, new_name != NULL ? new_name : words[0], &result)
+    return status == WEIR_OK
+               ? recover_print(program, &(struct recovered){stream, &result, NULL, ""})
                : program_error(program, &error);
 }

@@ -7,6 +7,7 @@
 #include <weir/queue_admin.h>
 #include <weir/reader.h>
 
+#include "apps/cli/common/values.h"
 #include "apps/cli/site/site.h"
 #include "base/minmax.h"
 #include "base/stream_name.h"
@@ -155,14 +156,34 @@ static bool drill_check_queues(struct drill *drill)
     return is_sound;
 }
 
+static bool shows_earlier_time(const Weir__ArchiveStatus *status, const void *context,
+                               struct error *progress)
+{
+    const Weir__Site *site = status->site;
+    if (site != NULL && site->fence == SITE_FENCE(STANDBY) && site->next == NULL) {
+        (void)error_set(
+            progress, STATUS_NOT_FOUND,
+            "the store has no state of that time that this site can open. If the "
+            "cluster key was rotated since, add the former key to its cluster-key-file");
+        return false;
+    }
+    return site_is_restored(status, context, progress);
+}
+
 int run_site_drill(struct program *program, const char *const *words)
 {
     static const Weir__SiteStart__Kind kind = START_KIND(DRILL);
     struct drill drill = {.program = program, .result = WEIR__SITE_DRILL__INIT};
     Weir__SiteControl request = WEIR__SITE_CONTROL__INIT;
+    struct values values = {.program = program};
     request.action = WEIR__SITE_CONTROL__ACTION__DRILL;
-    int code = site_control(program, &request);
-    code = code == EXIT_CODE_OK ? site_await(program, site_is_restored, &kind) : code;
+    request.at_ms = values_time(&values, "--at", 0);
+    values_require(&values, request.at_ms != 0 || values_text(&values, "--at") == NULL,
+                   "--at needs a time after 1970");
+    int code = values_finish(&values);
+    code = code == EXIT_CODE_OK ? site_control(program, &request) : code;
+    site_condition *has_begun = request.at_ms != 0 ? shows_earlier_time : site_is_restored;
+    code = code == EXIT_CODE_OK ? site_await(program, has_begun, &kind) : code;
     if (code != EXIT_CODE_OK) {
         return code;
     }

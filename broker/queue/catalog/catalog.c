@@ -130,6 +130,7 @@ static struct catalog_part part_at(const Weir__QueueRow *row, size_t index)
         out.index = (uint32_t)index;
     }
     out.id = part->id;
+    out.is_dormant = part->is_dormant;
     out.ledger = part->ledger;
     return out;
 }
@@ -169,7 +170,7 @@ static struct entry *entry_new(struct catalog *c, const Weir__QueueRow *row)
         e->source->row = &e->row;
         e->source->by_key.name = memcpy(e->source->key, key, key_size);
     }
-    if (!row->deleted && (e->row.settings = settings_share(c, row->settings)) == NULL) {
+    if (row->settings != NULL && (e->row.settings = settings_share(c, row->settings)) == NULL) {
         free(e);
         return NULL;
     }

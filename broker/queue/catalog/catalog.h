@@ -46,6 +46,7 @@ struct catalog_part {
     uint64_t id, queue, ledger;
     /* Its leader has to drop it, and to report that (QueueLoads). Then the rest is not set. */
     bool is_dropped;
+    bool is_dormant; /* with it: but not yet, since that can still be undone */
     const Weir__QueueRow *row;
     const Weir__QueueLayout *layout; /* the part is closed if this has a closed_ms */
     uint32_t index;                  /* among the layout's parts */

@@ -94,7 +94,7 @@ static void list_part(struct part *part)
     struct carry *carry = part->ledger->carry;
     carry->part = part->node.key;
     carry->count = carry->next = carry->staged_end = 0;
-    if (carry->below == NEVER && part->extras->runs.count == 0) {
+    if (part->is_dormant || (carry->below == NEVER && part->extras->runs.count == 0)) {
         return;
     }
     IDMAP_FOR_EACH (node, &part->open) {
@@ -298,7 +298,7 @@ NODISCARD static enum status carry_one(struct ledger *ledger)
 {
     struct carry *carry = ledger->carry;
     struct part *part = part_find(ledger, carry->part);
-    if (part != NULL && carry->next < carry->count) {
+    if (part != NULL && !part->is_dormant && carry->next < carry->count) {
         struct item *item = &carry->items[carry->next];
         enum status status = item->is_page ? carry_page(part, item) : carry_ref(part, item);
         if (status != STATUS_OK) {

@@ -296,6 +296,9 @@ uint64_t space_kept_since_ms(const struct ledger *ledger);
 /* The lowest offset that replay needs. */
 uint64_t space_kept_from(const struct ledger *ledger);
 uint64_t space_floor(const struct ledger *ledger);
+/* Lowers the floors to what the part needs, which a snapshot has left out while it was dormant. */
+void space_include(struct part *part);
+void space_set_dormant(struct part *part, bool is_dormant);
 /* Begins to carry all that is stored below this offset; a snapshot follows. */
 void carry_begin(struct ledger *ledger, uint64_t below);
 uint64_t carry_attend(struct ledger *ledger);

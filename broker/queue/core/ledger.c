@@ -297,6 +297,18 @@ void ledger_drop(struct ledger *ledger, uint64_t part)
     leave_ledger(ledger);
 }
 
+void ledger_set_dormant(struct ledger *ledger, uint64_t part, bool is_dormant)
+{
+    enter_ledger(ledger, ledger->now_ms);
+    struct part *found = part_find(ledger, part);
+    if (found != NULL && found->is_dormant != is_dormant) {
+        waits_fail(found, STATUS_EXPIRED, "the part has been dropped");
+        space_set_dormant(found, is_dormant);
+        part_mark_dirty(found);
+    }
+    leave_ledger(ledger);
+}
+
 void ledger_add_cursors(struct ledger *ledger, uint64_t now_ms, uint64_t queue, uint64_t part,
                         const struct ledger_cursor *cursors, size_t count)
 {

@@ -126,6 +126,7 @@ enum status ledger_start(struct ledger *ledger, uint64_t now_ms, uint64_t end)
         } else {
             ledger->has_new_runs |= part->extras->runs.count > 0;
             part->used_ms = now_ms;
+            space_include(part);
             part_mark_dirty(part);
         }
     }

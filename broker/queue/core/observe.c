@@ -16,9 +16,10 @@ static bool report(const struct part *part, struct ledger_part *out)
         .kind = part->kind,
         .layout = part->layout,
         .retention_s = part->retention_s,
-        .messages = part->messages,
-        .bytes = part->bytes,
-        .open = part->open.count,
+        .is_dormant = part->is_dormant,
+        .messages = part->is_dormant ? 0 : part->messages,
+        .bytes = part->is_dormant ? 0 : part->bytes,
+        .open = part->is_dormant ? 0 : part->open.count,
         .runs = extras->runs.count,
         .waits = part->wait_count,
         .cursors = extras->cursor_count,
@@ -109,6 +110,8 @@ void ledger_stats(const struct ledger *ledger, struct ledger_stats *out)
                                  .needed_from = ledger->snapshot.floor,
                                  .kept_from = space_kept_from(ledger),
                                  .floor = space_floor(ledger),
+                                 .dormant_floor =
+                                     ledger->dormant.parts > 0 ? ledger->dormant.floor : NEVER,
                                  .carried_bytes = ledger->carried_bytes,
                                  .snapshots = ledger->snapshots,
                                  .snapshot_bytes = ledger->snapshot.bytes};

@@ -244,6 +244,9 @@ void ledger_set_conditions(struct ledger *ledger, const struct ledger_conditions
 
 /* Deletes a part with all its messages. Unknown parts are ignored. */
 void ledger_drop(struct ledger *ledger, uint64_t part);
+/* M16: the messages of a dormant part do not expire, are not carried, and hold no trim back. No record
+ * says so, so each leadership is told before its first turn. Unknown parts are ignored. */
+void ledger_set_dormant(struct ledger *ledger, uint64_t part, bool is_dormant);
 
 struct ledger_redrive {
     uint64_t task;        /* not 0, and higher for each later task of the queue */
@@ -308,6 +311,7 @@ struct ledger_part {
     bool drained;                 /* closed, and without messages or cursors */
     bool committed;               /* its closing, cursors, redrive state and being drained are */
     bool is_empty;                /* it has no messages, and that is committed */
+    bool is_dormant;              /* then `messages`, `bytes` and `open` are 0 */
     char *const *foreign_keys; /* labels, valid until the next input; a new leader may lack some */
     uint32_t foreign_key_count;
     uint64_t transfer_ms;     /* when its oldest unfinished transfer began; 0: none */
@@ -351,6 +355,7 @@ struct ledger_stats {
     uint64_t live_bytes, memory_bytes;
     uint64_t needed_from, kept_from; /* offsets: for the last snapshot; for replay, or `end` */
     uint64_t floor;                  /* nothing below this committed offset is needed (M8) */
+    uint64_t dormant_floor;          /* except by dormant parts from here on; or UINT64_MAX */
     uint64_t carried_bytes, snapshots, snapshot_bytes; /* the last is the newest one's size */
 };
 void ledger_stats(const struct ledger *ledger, struct ledger_stats *out);

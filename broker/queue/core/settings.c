@@ -128,7 +128,8 @@ struct part *part_obtain(struct ledger *ledger, uint64_t queue, uint64_t id,
 
 uint64_t part_horizon_ms(const struct part *part)
 {
-    bool expires = part->ledger->conditions.clock_confirmed && part->retention_s != 0;
+    bool expires =
+        part->ledger->conditions.clock_confirmed && part->retention_s != 0 && !part->is_dormant;
     return expires ? time_ago(part->ledger, (uint64_t)part->retention_s * 1000) : 0;
 }
 

@@ -15,7 +15,8 @@ enum {
 
 uint64_t space_live_bytes(const struct ledger *ledger)
 {
-    return ledger->total.bytes + ledger->total.messages * MESSAGE_OVERHEAD_BYTES;
+    uint64_t bytes = ledger->total.bytes + ledger->total.messages * MESSAGE_OVERHEAD_BYTES;
+    return bytes - min_u64(bytes, ledger->dormant.live_bytes);
 }
 
 static bool is_kept(const struct ledger *ledger, const struct keep *keep)
@@ -78,6 +79,52 @@ static uint64_t lowest_needed(struct part *part)
     return is_over_stream(part) ? pages : min_u64(pages, bodies);
 }
 
+/* ---- dormant parts (M16) ---- */
+
+static void count_dormant(const struct part *part)
+{
+    struct ledger *ledger = part->ledger;
+    ledger->dormant.floor = ledger->dormant.parts++ == 0
+                                ? part->dormant_floor
+                                : min_u64(ledger->dormant.floor, part->dormant_floor);
+    ledger->dormant.live_bytes += part->bytes + part->messages * MESSAGE_OVERHEAD_BYTES;
+}
+
+static void recount_dormant(struct ledger *ledger)
+{
+    if (ledger->dormant.parts == 0) {
+        return;
+    }
+    ledger->dormant.parts = ledger->dormant.live_bytes = 0;
+    LIST_FOR_EACH (node, &ledger->part_list) {
+        const struct part *part = CONTAINER_OF(node, struct part, ledger_node);
+        if (part->is_dormant) {
+            count_dormant(part);
+        }
+    }
+}
+
+void space_include(struct part *part)
+{
+    struct ledger *ledger = part->ledger;
+    uint64_t lowest = lowest_needed(part);
+    ledger->floor = min_u64(ledger->floor, lowest);
+    ledger->snapshot.floor = min_u64(ledger->snapshot.floor, lowest);
+    ledger->writing.floor = min_u64(ledger->writing.floor, lowest);
+}
+
+void space_set_dormant(struct part *part, bool is_dormant)
+{
+    part->is_dormant = is_dormant;
+    part->ledger->bytes_since_snapshot++; /* the next snapshot has another floor */
+    if (is_dormant) {
+        part->dormant_floor = lowest_needed(part);
+        count_dormant(part);
+    } else {
+        space_include(part);
+    }
+}
+
 /* ---- writing a snapshot ---- */
 
 static void begin_snapshot(struct ledger *ledger)
@@ -109,7 +156,12 @@ static void write_part(struct part *part)
     }
     state_encode_part(&(struct state_sink){.entry = on_state_entry, .part = part});
     emit_flush(ledger);
-    ledger->writing.floor = min_u64(ledger->writing.floor, lowest_needed(part));
+    if (part->is_dormant) { /* its backs may have become pages */
+        part->dormant_floor = lowest_needed(part);
+        ledger->dormant.floor = min_u64(ledger->dormant.floor, part->dormant_floor);
+    } else {
+        ledger->writing.floor = min_u64(ledger->writing.floor, lowest_needed(part));
+    }
 }
 
 /* Those that still count, with neighbours merged so that their number stays bounded. */
@@ -322,6 +374,7 @@ uint64_t space_attend(struct ledger *ledger)
         next_ms = ledger->now_ms + options->maintenance_ms;
         if (is_idle && !ledger->wants_snapshot) { /* else in the turn after that has ended */
             ledger->maintained_ms = ledger->now_ms;
+            recount_dormant(ledger);
             trim(ledger);
             plan(ledger);
         }

@@ -202,7 +202,9 @@ struct part {
     /* Leader. */
     bool is_opened; /* a load knows it, by an OPEN or a STATE */
     bool is_dirty, is_resting, prefers_lines, may_have_spent;
-    uint32_t group_streak; /* groups that were served since the main line was */
+    bool is_dormant;        /* M16 */
+    uint64_t dormant_floor; /* with it: the lowest offset that it needs */
+    uint32_t group_streak;  /* groups that were served since the main line was */
     uint32_t wait_count, woken;
     struct list waits;
     struct list watch_node; /* on ledger.watched or ledger.resting */
@@ -295,6 +297,9 @@ struct ledger {
     bool wants_snapshot;
     bool has_new_runs;       /* whose bodies may be scattered */
     uint64_t floor, trimmed; /* that of the newest committed snapshot; the last trim */
+    struct {
+        uint64_t parts, live_bytes, floor; /* may still count parts that have gone or woken */
+    } dormant;
     uint64_t snapshot_ms, maintained_ms, returned_ms, snapshots, carried_bytes;
 };
 

@@ -196,7 +196,7 @@ static uint64_t next_sweep_ms(const struct part *part)
                 outlived_ms(oldest_mark_ms(part), MARK_MS));
     if (has_only_stale_ids(part)) {
         due_ms = 0;
-    } else if (part->retention_s != 0) {
+    } else if (part->retention_s != 0 && !part->is_dormant) {
         due_ms = min_u64(due_ms, outlived_ms(part->oldest_ms, (uint64_t)part->retention_s * 1000));
     }
     return max_u64(due_ms, time_after(part->ledger, part->swept_ms,

@@ -47,6 +47,13 @@ static bool exists(const struct route_stream *stream, uint64_t number)
            stream->shards[number].phase != WEIR__SHARD_PHASE__SHARD_DELETED;
 }
 
+/* NULL also while it is being deleted: the cursors must stay, since that can be undone. */
+static const struct route_stream *living_stream(const struct leadership *l, uint32_t id)
+{
+    const struct route_stream *stream = route_stream(l->set->options.route, id);
+    return stream != NULL && stream->state != WEIR__STREAM_STATE__STREAM_DELETING ? stream : NULL;
+}
+
 /* NULL when out of memory. Valid until the next call. */
 static struct stream_part *use_part(struct leadership *l, uint64_t id)
 {
@@ -124,7 +131,7 @@ enum status source_find(struct leadership *l, uint64_t part, uint32_t shard, str
     if (!catalog_part(l->set->options.catalog, part, &listed) || listed.is_dropped) {
         return STATUS_UNAVAILABLE;
     }
-    const struct route_stream *stream = route_stream(l->set->options.route, listed.row->stream);
+    const struct route_stream *stream = living_stream(l, listed.row->stream);
     if (stream == NULL || shard >= stream->shard_count) {
         return STATUS_UNAVAILABLE;
     }
@@ -146,8 +153,7 @@ enum status source_find(struct leadership *l, uint64_t part, uint32_t shard, str
 
 static bool is_shard_deleted(const struct leadership *l, uint64_t shard)
 {
-    const struct route_stream *stream =
-        route_stream(l->set->options.route, (uint32_t)(shard >> 32));
+    const struct route_stream *stream = living_stream(l, (uint32_t)(shard >> 32));
     return stream != NULL && (uint32_t)shard < stream->shard_count &&
            !exists(stream, (uint32_t)shard);
 }

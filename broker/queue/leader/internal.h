@@ -155,7 +155,10 @@ struct leadership {
     } loads[PART_LOADS];
     struct drained_part *drained; /* by rising id */
     size_t drained_count, drained_capacity;
-    uint64_t dropped_end; /* behind the newest record that drops a part */
+    uint64_t dropped_end;   /* behind the newest record that drops a part */
+    uint64_t dormant_floor; /* as in struct ledger_stats */
+    uint64_t held_ms; /* since when a low disk has waited for the archive because of that; or 0 */
+    bool gives_up_dormant; /* it has waited for too long */
     uint64_t ticks_until_scan, ticks_until_lanes, ticks_until_sizes;
     uint64_t watched_parts; /* after the last scan */
 };

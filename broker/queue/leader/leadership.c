@@ -3,12 +3,15 @@
 
 #include "base/clock.h"
 #include "base/minmax.h"
+#include "base/shard_names.h"
+#include "base/trace.h"
 #include "broker/queue/leader/internal.h"
 #include "lib/access/keys.h"
 
 enum {
     CONDITIONS_MS = 100,
     CONFIRM_AGAIN_MS = 50,
+    HELD_MS = 10000,
     PENDING_BYTES_MAX = 4 * 1024 * 1024, /* beyond it, background work pauses */
     SNAPSHOTS_PER_SEGMENT = 16,
     SLACK_SEGMENTS = 2, /* of unneeded bytes before anything is carried */
@@ -72,12 +75,34 @@ static uint64_t bytes_before(void *context, uint64_t offset)
     return point == 0 ? 0 : shard_log_bytes_between(shard->log, shard->log_start, point, NULL);
 }
 
+/* A52: a low disk does not wait for the archive, but dormant parts have no other copy. So it waits for
+ * a while, and then has them dropped. True: they are still there. */
+static bool holds_for_dormant(struct leadership *l, uint64_t offset)
+{
+    const Weir__ArchiveSettings *archive = route_settings(l->set->options.route)->archive;
+    uint64_t now_ms = ledgers_now_ms(l->set), archived = shard_archive_limit(l->shard);
+    bool has_dormant = l->dormant_floor != UINT64_MAX || l->commit < l->dropped_end;
+    bool waits = has_dormant && archive != NULL && l->conditions.disk_low &&
+                 trim_point(l->shard, offset) > archived && trim_point(l->shard, archived) == 0;
+    l->held_ms = !waits ? 0 : l->held_ms != 0 ? l->held_ms : now_ms;
+    if (waits && !l->gives_up_dormant && now_ms > l->held_ms + 2 * archive->lag_ms + HELD_MS) {
+        l->gives_up_dormant = true;
+        trace(TRACE_WARNING, "ledgers",
+              "ledger %s: a low disk cannot wait for the archive, so the messages of deleted and "
+              "purged queues are given up",
+              SHARD_NAME(l->host->id));
+    }
+    return has_dormant;
+}
+
 static void trim(void *context, uint64_t offset)
 {
-    const struct leadership *l = context;
+    struct leadership *l = context;
     struct shard *shard = l->shard;
     if (shard != NULL && l->is_archived) {
-        offset = shard_archive_ledger_limit(shard, offset, l->conditions.disk_low);
+        bool is_held = holds_for_dormant(l, offset);
+        shard_archive_await(shard, is_held ? trim_point(shard, offset) : 0);
+        offset = shard_archive_ledger_limit(shard, offset, l->conditions.disk_low && !is_held);
     }
     uint64_t point = trim_point(shard, offset);
     if (point != 0) {
@@ -192,7 +217,9 @@ void leadership_update_conditions(struct leadership *l)
         c->memory_share_bytes = set->memory_share_bytes;
         l->is_archived = stream->attributes->archive_local_s != 0;
         c->log_start = l->is_archived ? l->shard->log_start : 0;
-        shard_archive_raise_floor(l->shard, stats.floor);
+        l->dormant_floor = stats.dormant_floor;
+        l->gives_up_dormant &= stats.dormant_floor != UINT64_MAX;
+        shard_archive_raise_floor(l->shard, min_u64(stats.floor, stats.dormant_floor));
     }
     c->congested = l->outbox.blocked != STATUS_OK || l->outbox.pending_bytes > PENDING_BYTES_MAX;
     ledger_set_conditions(l->core, c);

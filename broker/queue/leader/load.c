@@ -175,6 +175,7 @@ NODISCARD static enum status start(struct leadership *l)
           (unsigned long long)host->load_bytes, (unsigned long long)(host->load_us / 1000));
     leadership_update_conditions(l);
     orders_apply(l->set, host->id);
+    l->conditions_ms = 0; /* it may have dormant parts now */
     gauges_rescan(l->set);
     host_wake(host);
     return STATUS_OK;

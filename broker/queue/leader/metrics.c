@@ -107,7 +107,8 @@ static uint64_t list_parts(struct gathering *g, struct ledger *core)
 {
     uint64_t oldest_ms = UINT64_MAX;
     for (struct ledger_part part = {0}; ledger_next_part(core, part.id, &part);) {
-        if (part.is_empty && is_of_deleted_topic(g->set->options.catalog, part.queue)) {
+        if (part.is_dormant ||
+            (part.is_empty && is_of_deleted_topic(g->set->options.catalog, part.queue))) {
             continue;
         }
         if (!ARRAY_ROOM(g->parts, g->part_count, g->part_capacity)) {

@@ -59,11 +59,21 @@ static void apply(void *context, const struct catalog_part *part)
     }
     host_wake(l->host);
     if (part->is_dropped) {
-        if (ledger_find_part(l->core, part->id, &state)) {
+        if (!ledger_find_part(l->core, part->id, &state)) {
+            return;
+        }
+        bool stays = part->is_dormant && !l->gives_up_dormant &&
+                     (state.is_dormant || state.messages > 0 || state.next_shard > 0);
+        if (stays) {
+            ledger_set_dormant(l->core, part->id, true);
+        } else {
             ledger_drop(l->core, part->id);
             l->dropped_end = l->outbox.end;
         }
-    } else if (cursors_ensure(l, part)) {
+        return;
+    }
+    ledger_set_dormant(l->core, part->id, false);
+    if (cursors_ensure(l, part)) {
         ledger_on_change(l->core, part->id);
         if (part->layout->closed_ms != 0 && !ledger_find_part(l->core, part->id, &state)) {
             close_empty_part(l, part);

@@ -374,7 +374,7 @@ static void add_notable(struct report *r)
         bool is_notable = add_if_notable(r, &state, runs_max);
         bool is_settled = !is_notable && r->message->n_parts == listed && listed < r->part_limit &&
                           r->key_count < KEYS_MAX && state.closed_ms == 0 &&
-                          (state.messages > 0 || state.is_empty);
+                          (state.messages > 0 || state.is_empty || state.is_dormant);
         uint64_t until_ms = is_settled ? lanes_idle_until(l, &state) : 0;
         if (until_ms == 0 || !ledger_rest(l->core, state.id, until_ms)) {
             last = state.id;

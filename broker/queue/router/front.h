@@ -39,6 +39,8 @@ struct front_options {
     uint32_t polls_max;      /* long polls at a time; 0: FRONT_WAITERS_MAX */
     struct history *history; /* may be NULL */
     struct quotas *quotas;   /* of teams; may be NULL */
+    /* To the active controller, or NULL. Without this function no purge can be undone. */
+    struct session *(*controller_session)(void *context);
 };
 
 /* NULL when out of memory. */

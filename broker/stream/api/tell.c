@@ -42,6 +42,7 @@ static void answer(struct api *api, struct session_call *call, struct shard *sha
     reply.seal_end = shard->sealed ? shard->seal_end : 0;
     reply.has_tip = result.has_tip;
     reply.floor = result.floor;
+    reply.awaited_end = result.awaited_end;
     reply.deleted_end = shard_deleted_end(shard);
     reply.deleted_ordinal = shard_deleted(shard).ordinal;
     const struct shard_handover handover = shard_handover(shard);

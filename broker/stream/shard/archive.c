@@ -55,6 +55,13 @@ void shard_archive_raise_floor(struct shard *shard, uint64_t offset)
     }
 }
 
+void shard_archive_await(struct shard *shard, uint64_t offset)
+{
+    if (shard->archive != NULL) {
+        shard->archive->awaited_end = offset;
+    }
+}
+
 void shard_follow_transfer(struct shard *shard, uint64_t arrived_ms)
 {
     uint64_t wall_ms = shard->set->hooks.wall_ms(shard->set->hooks.context);
@@ -253,6 +260,7 @@ enum status shard_archive_tell(struct shard *shard, const struct shard_tell *tel
     enum status status = check_tip(shard, &tell->tip);
     out->has_tip = status == STATUS_OK;
     out->floor = shard->archive->floor;
+    out->awaited_end = shard->archive->awaited_end;
     bool has_start = find_start(shard, &out->start);
     if (!out->has_tip && (status != STATUS_NOT_FOUND || !has_start)) {
         return STATUS_CORRUPT;

@@ -17,6 +17,7 @@ struct shard_tell_result {
     struct log_point start; /* where the log begins; only its end if has_tip and that is damaged */
     bool has_tip;           /* it is committed here, or the log begins there */
     uint64_t floor;         /* shard_archive_raise_floor() */
+    uint64_t awaited_end;   /* shard_archive_await() */
 };
 
 /* May block for a disk read when the tip or the log start is new.
@@ -37,6 +38,8 @@ bool shard_archive_is_told(const struct shard *shard);
 /* A51: nobody needs the records below this committed offset, whatever their age. Workers learn that,
  * and let first follow. It is forgotten at a step-down, and while no worker has called. */
 void shard_archive_raise_floor(struct shard *shard, uint64_t offset);
+/* Asks workers for a piece that reaches this committed offset, as a floor would. Forgotten like that. */
+void shard_archive_await(struct shard *shard, uint64_t offset);
 
 /* A54: what is appended from now on depends on a batch of another shard with this append time. */
 void shard_follow_transfer(struct shard *shard, uint64_t arrived_ms);

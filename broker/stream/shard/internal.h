@@ -48,6 +48,7 @@ struct shard_archive {
     size_t gap_values;
     uint64_t copy_start;      /* what the core was told last */
     uint64_t floor;           /* shard_archive_raise_floor() */
+    uint64_t awaited_end;     /* shard_archive_await() */
     struct log_point checked; /* the newest tip that the log was found to have */
     struct log_point start;   /* the log start's point, as it was read last */
     struct {

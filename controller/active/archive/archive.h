@@ -100,6 +100,24 @@ void flows_sample_archive_keys(struct controller *c);
 NODISCARD enum status archive_recovery_check(struct controller *c, const Weir__ArchiveControl *in,
                                              Weir__ArchiveRecovered *out, struct error *error);
 
+/* ---- archive_undo.c ---- */
+
+/* What can be undone of the streams and queues whose names begin so; in the arena. False: no memory. */
+NODISCARD bool archive_undo_list(struct controller *c, const char *prefix, struct arena *arena,
+                                 Weir__ArchiveUndos *out);
+/* The queue that an UNDO may mean, or NULL. */
+const Weir__QueueRow *archive_undo_find_queue(const struct controller *c,
+                                              const Weir__ArchiveControl *in, struct arena *arena);
+/* For what that has found. *out borrows from the row. */
+NODISCARD enum status archive_undo_check_queue(struct controller *c, const Weir__ArchiveControl *in,
+                                               const Weir__QueueRow *row,
+                                               Weir__ArchiveUndos__Item *out, struct error *error);
+/* Of a plan of the kind DELETION or RETENTION; without the name. */
+void archive_undo_describe(const struct controller *c, const struct archive_plan *plan,
+                           Weir__ArchiveUndos__Item *out);
+
+/* ---- archive_recovery.c: adoption ---- */
+
 /* IN_USE: ADOPT could delete what another cluster or a newer state needs (A26). */
 NODISCARD enum status archive_adoption_check(const struct controller *c, bool accept_loss,
                                              struct error *error);

@@ -190,6 +190,9 @@ enum status archive_recovery_check(struct controller *c, const Weir__ArchiveCont
     }
     out->retention_hours = plan.stream.retention_hours;
     out->until_ms = plan.until_ms;
+    if (out->undone != NULL && plan.kind != PLAN_SHARD) {
+        archive_undo_describe(c, &plan, out->undone);
+    }
     if (starts_empty(&plan)) {
         const struct lag_shard *size = lag_find(sizes_lag(c), plan.shard.id);
         out->shards = 1;

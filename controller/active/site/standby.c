@@ -231,6 +231,10 @@ static void standby_take_progress(struct controller *c, const Weir__SiteSync *in
         standby_propose(c, SITE_ACTION(ADVANCE), &start);
     } else if (next->kind == START_KIND(FOLLOW) && next->step == START_STEP(ASKED)) {
         standby_choose(c, NULL, next->home->target);
+    } else if (in->offer != NULL && in->offer->line == next->line && in->offer->hash.len == 0) {
+        Weir__SiteStart stay = WEIR__SITE_START__INIT; /* there is no state of the drill's time */
+        stay.home = site->home;
+        standby_propose(c, SITE_ACTION(FOLLOW), &stay);
     } else if (in->offer != NULL && in->offer->line == next->line && survey != NULL &&
                next->kind != START_KIND(FOLLOW)) {
         standby_choose(c, in->offer, survey->primary_target);

@@ -1,6 +1,7 @@
 /* SITE_CONTROL: what operators ask of a standby, or of a cluster that is to become one. */
 #include <string.h>
 
+#include "base/date.h"
 #include "base/random.h"
 #include "base/stream_name.h"
 #include "controller/active/archive/archive.h"
@@ -171,17 +172,41 @@ static enum status site_control_takeover(struct site_request *r)
     return site_ask_for(r, ends_drill ? START_KIND(FOLLOW) : START_KIND(TAKEOVER));
 }
 
+/* UNAVAILABLE: the store may have that time soon. */
+static enum status site_check_time(struct site_request *r)
+{
+    const Weir__SiteSurvey *survey = standby_survey(r->c, &(uint64_t){0});
+    uint64_t at_ms = r->in->at_ms;
+    if (at_ms == 0 || survey == NULL || (survey->oldest_ms <= at_ms && at_ms <= survey->safe_ms)) {
+        return STATUS_OK;
+    }
+    char oldest[32], newest[32];
+    date_write(oldest, sizeof(oldest), "%Y-%m-%dT%H:%M:%SZ", survey->oldest_ms + 999);
+    date_write(newest, sizeof(newest), "%Y-%m-%dT%H:%M:%SZ", survey->safe_ms);
+    bool is_near = at_ms > survey->safe_ms && at_ms <= controller_clock_ms(r->c);
+    return error_set(&r->error, is_near ? STATUS_UNAVAILABLE : STATUS_INVALID,
+                     "the archive has only the time from %s to %s", oldest, newest);
+}
+
 static enum status site_control_drill(struct site_request *r)
 {
     const Weir__SiteStart *next = r->site->next;
     if (next != NULL ? next->kind == START_KIND(DRILL) : r->site->fence == SITE_FENCE(DRILL)) {
-        return STATUS_OK;
+        const Weir__SiteStart *drill = next != NULL ? next : r->site->began;
+        return drill == NULL || drill->at_ms == r->in->at_ms
+                   ? STATUS_OK
+                   : error_set(&r->error, STATUS_IN_USE,
+                               "the site runs a drill of another time: end it with weirctl site "
+                               "follow");
     }
     if (next != NULL) {
         return error_set(&r->error, STATUS_IN_USE,
                          "the site is starting over: see weirctl site status");
     }
-    return site_check_ready(r) == STATUS_OK ? site_ask_for(r, START_KIND(DRILL)) : r->error.status;
+    r->start.at_ms = r->in->at_ms;
+    return site_check_ready(r) == STATUS_OK && site_check_time(r) == STATUS_OK
+               ? site_ask_for(r, START_KIND(DRILL))
+               : r->error.status;
 }
 
 static enum status site_control_forget(struct site_request *r)

@@ -45,6 +45,18 @@ struct breaks breaks_find(struct controller *c, struct arena *arena)
     return found;
 }
 
+void archive_keep_breaks(struct controller *c, struct breaks *found)
+{
+    const Weir__ArchiveSettings *archive = watch_settings(c->watch)->archive;
+    if (archive != NULL && archive->keep_ms == ARCHIVE_KEEP_MS_OF_1_3) {
+        breaks_add(
+            found, "archive", archive->target,
+            "its keep rises from 24 hours to 7 days, for which deletions can then be undone. "
+            "The store holds deleted and expired data for 7 to 14 days. To prevent that, run "
+            "weirctl archive set --keep 23h");
+    }
+}
+
 void compressed_encryption_breaks(struct controller *c, struct breaks *found)
 {
     size_t count = 0;

@@ -131,6 +131,13 @@ void handover_fail(struct db *db, Weir__ClusterSettings *settings, uint32_t fail
 /* Removes the handover from the settings. Returns its id if they are those of its final state, or 0. */
 uint64_t handover_take_saved(Weir__ClusterSettings *settings);
 
+/* ---- archive_positions.c ---- */
+
+/* Adds where all readers are in out->stream. In the arena. */
+void archive_save_positions(struct db *db, struct arena *arena, Weir__DeletedStream *out);
+/* After the stream's rows are back, with the attributes in deleted->stream. */
+void archive_restore_positions(struct db *db, const Weir__DeletedStream *deleted);
+
 /* ---- archive_undo.c ---- */
 
 /* A32, before a stream is deleted. */
@@ -140,5 +147,10 @@ bool archive_note_retention(struct db *db, const struct db_stream *stream,
                             Weir__StreamAttributes *attributes, uint32_t hours);
 /* archive_kept_hours() of a stream. */
 uint32_t archive_stream_kept_hours(struct db *db, const struct db_stream *stream);
+/* When the cluster reaches version 9: the former default becomes today's. `archive` may be NULL, and the
+ * caller stores it. */
+void archive_raise_old_keep(struct db *db, Weir__ArchiveSettings *archive);
+/* For a drill of a time `age_ms` ago: raises all retentions, or its records would have expired. */
+void archive_keep_as_then(struct db *db, uint64_t age_ms);
 /* RECOVER_SHARD and UNDO: makes the plan and carries it out. */
 void archive_undo(struct db *db, const Weir__ArchiveControl *in, struct db_result *result);

@@ -218,7 +218,9 @@ static void set(struct request *r)
     next.target = in->target[0] != '\0' ? in->target : old->target;
     next.bucket = in->bucket[0] != '\0' ? in->bucket : old->bucket;
     next.lag_ms = in->lag_ms != 0 ? in->lag_ms : old == &none ? ARCHIVE_LAG_MS : old->lag_ms;
-    next.keep_ms = in->keep_ms != 0 ? in->keep_ms : old == &none ? ARCHIVE_KEEP_MS : old->keep_ms;
+    uint64_t keep_ms =
+        command_has_reached(r->db, COMMAND_VERSION_9) ? ARCHIVE_KEEP_MS : ARCHIVE_KEEP_MS_OF_1_3;
+    next.keep_ms = in->keep_ms != 0 ? in->keep_ms : old == &none ? keep_ms : old->keep_ms;
     if (in->max_behind_ms != 0) {
         next.max_behind_ms = in->max_behind_ms == UINT64_MAX ? 0 : in->max_behind_ms;
     }

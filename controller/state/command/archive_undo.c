@@ -48,6 +48,31 @@ bool archive_note_retention(struct db *db, const struct db_stream *stream,
     return true;
 }
 
+uint32_t archive_retention_after_hours(uint32_t hours, uint64_t age_ms)
+{
+    uint64_t raised = (archive_retention_after_s(hours * UINT64_C(3600), age_ms) + 3599) / 3600;
+    return (uint32_t)max_u64(hours, min_u64(raised, ARCHIVE_RETENTION_HOURS_MAX));
+}
+
+void archive_raise_old_keep(struct db *db, Weir__ArchiveSettings *archive)
+{
+    if (archive != NULL && archive->keep_ms == ARCHIVE_KEEP_MS_OF_1_3) {
+        db_deleted_expire(db, archive->keep_ms); /* their objects may be gone */
+        archive->keep_ms = ARCHIVE_KEEP_MS;
+    }
+}
+
+void archive_keep_as_then(struct db *db, uint64_t age_ms)
+{
+    struct db_stream stream;
+    for (uint32_t id = 1; id < db_meta(db)->next_stream; id++) {
+        if (db_stream_get(db, id, &stream) && !stream_is_ledger(stream.name)) {
+            stream.retention_hours = archive_retention_after_hours(stream.retention_hours, age_ms);
+            db_stream_put(db, &stream);
+        }
+    }
+}
+
 /* ---- saving a stream ---- */
 
 struct saving {
@@ -95,8 +120,8 @@ static void save_shard(const struct db_shard *shard, void *context)
     saving->message.shards[saving->message.n_shards++] = out;
 }
 
-/* A delivery loses its checkpoints with the stream. If that comes back, the same run would replace
- * objects, which may have records that the archive lacks. */
+/* If the stream comes back, the same run of a delivery would replace objects, which may have records
+ * that the archive lacks. */
 static void raise_run(const struct db_application *application, void *context)
 {
     const struct saving *saving = context;
@@ -138,6 +163,9 @@ void archive_save_stream(struct db *db, const struct db_stream *stream)
     out->is_resharding = db_reshard_get(db, stream->id, &out->reshard_target);
     out->shards = arena_take(&arena, stream->shard_count * sizeof(Weir__DeletedStream__Shard *));
     db_shard_each(db, stream->id, save_shard, &saving);
+    if (attributes != NULL && command_has_reached(db, COMMAND_VERSION_9)) {
+        archive_save_positions(db, &arena, out);
+    }
     if (attributes == NULL || arena.failed) {
         db_abort(db, STATUS_NO_MEMORY, "out of memory");
     } else {
@@ -186,8 +214,8 @@ static bool plan_retention(struct db *db, const Weir__ArchiveSettings *archive, 
     return plan->stream.retention_hours > hours;
 }
 
-static void plan_deletion(struct db *db, const char *name, struct archive_plan *plan,
-                          struct db_result *result)
+static void plan_deletion(struct db *db, const char *name, uint64_t now_ms,
+                          struct archive_plan *plan, struct db_result *result)
 {
     const Weir__StreamInfo *info = plan->deleted->stream;
     struct db_stream other;
@@ -204,6 +232,10 @@ static void plan_deletion(struct db *db, const char *name, struct archive_plan *
                                       .shard_count = info->shard_count,
                                       .waiting = plan->deleted->waiting};
     (void)snprintf(plan->stream.name, sizeof(plan->stream.name), "%s", name);
+    if (command_has_reached(db, COMMAND_VERSION_9)) {
+        plan->stream.retention_hours = archive_retention_after_hours(
+            info->retention_hours, now_ms - min_u64(now_ms, plan->deleted->deleted_ms));
+    }
 }
 
 bool archive_plan(struct db *db, const Weir__ArchiveControl *in, uint64_t now_ms,
@@ -242,7 +274,7 @@ bool archive_plan(struct db *db, const Weir__ArchiveControl *in, uint64_t now_ms
         out->deleted = db_deleted_find(db, in->stream, arena);
         out->until_ms = out->deleted == NULL ? 0 : out->deleted->deleted_ms + archive->keep_ms;
         if (out->deleted != NULL && now_ms < out->until_ms) {
-            plan_deletion(db, name, out, result);
+            plan_deletion(db, name, now_ms, out, result);
         } else {
             command_refuse(result, STATUS_NOT_FOUND,
                            "nothing to undo: within the archive's keep, no archived stream %s was "
@@ -325,6 +357,7 @@ static void revive_stream(struct db *db, const struct archive_plan *plan)
     for (size_t i = 0; i < deleted->n_shards; i++) {
         revive_shard(db, deleted->shards[i]);
     }
+    archive_restore_positions(db, deleted);
     db_deleted_remove(db, plan->stream.id);
     db_event(db, DB_TOPIC_STREAM, plan->stream.name,
              "was deleted, and comes back from the archive");

@@ -145,10 +145,29 @@ struct archive_plan {
     Weir__DeletedStream *deleted; /* DELETION; in the arena */
 };
 
+/* The retention with which something comes back that was taken away `age_ms` ago, so that its records
+ * have the time left that they had then. A short absence changes nothing. */
+static inline uint64_t archive_retention_after_s(uint64_t retention_s, uint64_t age_ms)
+{
+    return age_ms / 1000 > retention_s / 100 ? retention_s + age_ms / 1000 : retention_s;
+}
+/* The same for a stream. */
+uint32_t archive_retention_after_hours(uint32_t hours, uint64_t age_ms);
+
 /* For RECOVER_SHARD and UNDO at this cluster time. False: *result has the reason. */
 NODISCARD bool archive_plan(struct db *db, const Weir__ArchiveControl *in, uint64_t now_ms,
                             struct arena *arena, struct archive_plan *out,
                             struct db_result *result);
+
+/* Describes one of a row's undos, and borrows from it. False: it is no longer possible. */
+bool command_queue_describe_undo(struct db *db, const Weir__QueueRow *row, size_t index,
+                                 uint64_t now_ms, Weir__ArchiveUndos__Item *out);
+/* The queue of that name that was last deleted or purged, if that can be undone; in the arena. */
+Weir__QueueRow *command_queue_find_undo(struct db *db, const char *name, uint64_t now_ms,
+                                        struct arena *arena);
+/* Whether CmdQueue.undo would succeed, apart from the limits on queues. False: *result has the reason. */
+NODISCARD bool command_queue_may_undo(struct db *db, const Weir__QueueRow *row, const char *name,
+                                      struct db_result *result);
 
 /* The recorded origin, or an estimate: `settings` may have none yet, or still that of a backup. */
 struct origin origin_of_state(const struct db *db, const Weir__ClusterSettings *settings);

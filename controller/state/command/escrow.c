@@ -87,7 +87,7 @@ static void restore_queue(struct queue_change *c, Weir__QueueRow *row)
             }
         }
     }
-    if (row->stream != 0 && !db_stream_get(c->db, row->stream, &stream)) {
+    if (!row->deleted && row->stream != 0 && !db_stream_get(c->db, row->stream, &stream)) {
         queue_event(c, row, "was deleted: the backup lacks its stream");
         queue_delete(c, row);
     }

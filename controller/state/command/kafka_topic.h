@@ -15,7 +15,7 @@ void kafka_topic_begin(struct control *c, uint32_t stream);
 void kafka_topic_note_producers(struct db *db, const Weir__ClusterSettings *settings,
                                 Weir__KafkaTopic *topic);
 
-/* For a deleted topic that comes back, without its groups' offsets. */
+/* For a deleted topic that comes back. */
 void kafka_topic_renew_id(struct db *db, Weir__StreamAttributes *attributes);
 /* After the restore of a backup: the stream becomes what the brokers' copy, `from`, says. */
 void kafka_topic_restore(struct db *db, const struct db_stream *stream,

@@ -164,7 +164,7 @@ static void on_queue(void *context, void *message, uint32_t stream)
     struct rewrite *r = context;
     Weir__QueueRow *row = message;
     (void)stream;
-    if (!row->deleted && rewrite_policy(r, &row->settings->policy, POLICY_BYTES_MAX)) {
+    if (row->settings != NULL && rewrite_policy(r, &row->settings->policy, POLICY_BYTES_MAX)) {
         queue_store(&r->c, row);
     }
 }

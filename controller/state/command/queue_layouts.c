@@ -289,14 +289,12 @@ uint64_t queue_layout_due_ms(const Weir__QueueRow *row, size_t index)
     return is_next && is_drained ? layout->closed_ms + CLOSED_MS : 0;
 }
 
-static void drop_part(struct queue_change *c, Weir__QueueRow *row, const Weir__QueueLayout *layout,
-                      Weir__QueuePart *part)
+void queue_part_retire(struct queue_change *c, Weir__QueueRow *row, Weir__QueuePart *part)
 {
     struct db_ledger ledger;
-    if (layout->dedicated) {
-        queue_ledger_delete(c, (uint32_t)(part->ledger >> 32));
-    } else if (db_ledger_get(c->db, (uint32_t)(part->ledger >> 32), &ledger)) {
+    if (db_ledger_get(c->db, (uint32_t)(part->ledger >> 32), &ledger)) {
         ledger.unused_ms = --ledger.parts == 0 ? c->now_ms : 0;
+        ledger.is_restored &= ledger.queue == 0 || ledger.parts > 0; /* it holds no other queue */
         db_ledger_put(c->db, &ledger);
         queue_list_insert(c, &row->dropped, &row->n_dropped, row->n_dropped, part);
     }
@@ -305,6 +303,23 @@ static void drop_part(struct queue_change *c, Weir__QueueRow *row, const Weir__Q
             .part = part->id, .task = row->tasks[0]->id, .task_done = true};
         (void)queue_task_report(row, &done);
     }
+}
+
+/* After a purge, a queue has several parts in a ledger of its own. */
+static void drop_part(struct queue_change *c, Weir__QueueRow *row, const Weir__QueueLayout *layout,
+                      Weir__QueuePart *part)
+{
+    struct db_ledger ledger = {0};
+    uint32_t stream = (uint32_t)(part->ledger >> 32);
+    (void)db_ledger_get(c->db, stream, &ledger);
+    bool is_shared = ledger.parts > 1 || row->n_undos > 0;
+    for (size_t i = 0; i < row->n_dropped; i++) {
+        is_shared = is_shared || row->dropped[i]->ledger == part->ledger;
+    }
+    if (layout->dedicated && !is_shared) {
+        queue_ledger_delete(c, stream);
+    }
+    queue_part_retire(c, row, part);
 }
 
 void queue_layout_drop(struct queue_change *c, Weir__QueueRow *row, size_t index)

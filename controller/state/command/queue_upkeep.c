@@ -158,6 +158,7 @@ static void drop_due_layouts(struct queue_change *c)
                 queue_layout_drop(c, row, i);
             }
         }
+        queue_undos_expire(c, row, c->now_ms);
         queue_store(c, row);
     }
 }
@@ -171,12 +172,18 @@ static void delete_unused_ledger(struct queue_change *c, uint32_t stream)
         command_refuse(c->result, STATUS_IN_USE, "the ledger holds queues, or is being deleted");
         return;
     }
+    if (!c->command->even_restored && c->command->lost_ledger == 0 && queue_undos_need(c, stream)) {
+        ledger.unused_ms = c->now_ms; /* it is looked at again later */
+        db_ledger_put(c->db, &ledger);
+        return;
+    }
     queue_ledger_delete(c, stream);
     /* Its leader could not drop these, perhaps because its key is gone. */
     for (uint64_t version = 0;
          (row = db_queue_since(c->db, DB_QUEUES_WITH_DROPS, version, &c->arena)) != NULL;) {
         version = row->version;
         if (forget_dropped(row, 0, db_shard_id(stream, 0))) {
+            queue_undos_expire(c, row, 0);
             queue_store(c, row);
         }
         arena_reuse(&c->arena);
@@ -230,6 +237,7 @@ void queue_upkeep(struct queue_change *c)
         Weir__QueueRow *row = db_queue_get(c->db, in->reports[i]->queue, &c->arena);
         if (row != NULL && command_queue_report(row, in->reports[i])) {
             add_foreign_keys(c, row, in->reports[i]);
+            queue_undos_expire(c, row, 0);
             queue_store(c, row);
         }
     }

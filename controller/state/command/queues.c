@@ -69,6 +69,10 @@ void queue_store(struct queue_change *c, Weir__QueueRow *row)
         uint64_t due_ms = queue_layout_due_ms(row, i);
         first_ms = due_ms != 0 && (first_ms == 0 || due_ms < first_ms) ? due_ms : first_ms;
     }
+    for (size_t i = 0; i < row->n_undos; i++) {
+        uint64_t due_ms = row->undos[i]->until_ms;
+        first_ms = first_ms == 0 || due_ms < first_ms ? due_ms : first_ms;
+    }
     db_queue_put(c->db, row, first_ms);
 }
 
@@ -449,6 +453,9 @@ void queue_delete(struct queue_change *c, Weir__QueueRow *row)
     while (row->n_layouts > 0) {
         queue_layout_drop(c, row, 0);
     }
+    for (size_t i = 0; i < row->n_dropped; i++) {
+        row->dropped[i]->is_dormant = false;
+    }
     Weir__QueueRow rest = WEIR__QUEUE_ROW__INIT;
     rest.id = row->id;
     rest.deleted = true;
@@ -479,8 +486,12 @@ static bool change(struct queue_change *c, Weir__QueueRow *row)
         if (row->settings->key[0] != '\0') {
             keep_context(c, row->name, row->settings->dead_letter_queue);
         }
-        queue_delete(c, row);
+        if (!queue_delete_for_now(c, row)) {
+            queue_delete(c, row);
+        }
         return true;
+    case WEIR__QUEUE_CONTROL__ACTION__PURGE:
+        return queue_purge(c, row);
     default:
         return QUEUE_REJECT(c, STATUS_INVALID, "This is no change of a queue.");
     }
@@ -518,6 +529,8 @@ void command_queue(struct db *db, const Weir__Command *command, struct db_result
         escrow_restore(&c);
     } else if (c.command->topic != NULL) {
         topic_command(&c);
+    } else if (c.command->undo != NULL) {
+        queue_undo(&c);
     } else if (c.command->control != NULL) {
         control(&c);
     } else {

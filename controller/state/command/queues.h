@@ -4,6 +4,7 @@
  *     queue_settings.c  defaults and validation
  *     queue_layouts.c   layouts, and the ledgers of their parts
  *     queue_tasks.c     redrive tasks
+ *     queue_undo.c      deletions and purges that can be undone
  *     queue_upkeep.c    what follows from leaders' reports and from time; adoption
  *
  * A row is changed in the arena, where it may borrow from the command, and then stored. A function
@@ -54,7 +55,7 @@ void queues_mark_unread(struct db *db);
 /* Stores a row that has parts from the brokers, and marks it in that way: 1.0 may have written them. */
 void queue_store_restored(struct queue_change *c, Weir__QueueRow *row);
 
-/* The row has to be stored afterwards. */
+/* For good. The row has to be stored afterwards. */
 void queue_delete(struct queue_change *c, Weir__QueueRow *row);
 
 struct queue_tags {
@@ -89,6 +90,8 @@ bool queue_layout_add(struct queue_change *c, Weir__QueueRow *row, uint32_t part
 /* The same, if the newest layout does not fit the settings. */
 bool queue_layout_fit(struct queue_change *c, Weir__QueueRow *row, bool has_new_key);
 void queue_layout_drop(struct queue_change *c, Weir__QueueRow *row, size_t index);
+/* The part leaves its layout. Its ledger stays, also a dedicated one. */
+void queue_part_retire(struct queue_change *c, Weir__QueueRow *row, Weir__QueuePart *part);
 /* When it can be dropped; 0: not as it is. */
 uint64_t queue_layout_due_ms(const Weir__QueueRow *row, size_t index);
 void queue_layout_event(struct queue_change *c, const Weir__QueueRow *row);
@@ -107,6 +110,18 @@ bool queue_task_start(struct queue_change *c, Weir__QueueRow *row);
 bool queue_task_cancel(struct queue_change *c, Weir__QueueRow *row);
 /* Whether the row has changed. */
 bool queue_task_report(Weir__QueueRow *row, const Weir__QueueLoads__Part *report);
+
+/* ---- queue_undo.c: the row has to be stored afterwards ---- */
+
+/* False: that could not be undone, and nothing has changed. */
+bool queue_delete_for_now(struct queue_change *c, Weir__QueueRow *row);
+bool queue_purge(struct queue_change *c, Weir__QueueRow *row);
+/* Gives up the undos whose time has ended, and those of purges that have left nothing. UINT64_MAX: all. */
+void queue_undos_expire(struct queue_change *c, Weir__QueueRow *row, uint64_t now_ms);
+/* Whether an undo needs the ledger. */
+bool queue_undos_need(struct queue_change *c, uint32_t ledger);
+/* CmdQueue.undo. It stores the row. */
+void queue_undo(struct queue_change *c);
 
 /* ---- queue_upkeep.c ---- */
 

@@ -104,6 +104,7 @@ void site_arrive(struct db *db)
     x.site.home = NULL; /* these three were of other machines */
     x.site.next = x.site.began = NULL;
     x.archive.is_taken_over = start != NULL && start->kind == START_KIND(TAKEOVER);
+    x.archive.cuts_all = start != NULL && start->at_ms != 0;
     if (start != NULL) {
         site_begin_with(&x, start, x.archive.target);
         x.archive.bucket = start->home->bucket;
@@ -117,6 +118,9 @@ void site_arrive(struct db *db)
         enum site_event event =
             x.archive.is_taken_over ? SITE_RESTORED_FOR_TAKEOVER : SITE_RESTORED_FOR_DRILL;
         site_store_role(&x.site, site_role_after(&x.site, event));
+        if (x.archive.cuts_all) {
+            archive_keep_as_then(db, start->asked_ms - min_u64(start->asked_ms, start->at_ms));
+        }
         site_tell_arrival(db, start);
     }
     db_settings_put(db, &x.settings);

@@ -22,6 +22,11 @@ static const struct since {
     {&weir__command__descriptor, WEIR__COMMAND__KIND_REJECTED, 9},
     {&weir__stream_attributes__descriptor, 2400 /* rejected_of_stream */, 9},
     {&weir__stream_attributes__descriptor, 2401 /* rejected_of_queue */, 9},
+    {&weir__cmd_queue__descriptor, 3250 /* undo */, 9},
+    {&weir__archive_recovery__descriptor, 3250 /* is_stream */, 9},
+    {&weir__archive_recovery__descriptor, 3251 /* is_queue */, 9},
+    {&weir__archive_settings__descriptor, 3250 /* cuts_all */, 9},
+    {&weir__site_start__descriptor, 3250 /* at_ms */, 9},
     {&weir__rights_row__descriptor, 2700 /* certificates_before_ms */, 9},
     {&weir__rights_row__descriptor, 2701 /* certificate_names */, 9},
     {&weir__cmd_rights__descriptor, 2700 /* certificate_names */, 9},
@@ -143,6 +148,7 @@ void command_version_reached(struct db *db, const Weir__Command *command, struct
                           command->version_reached->version >= COMMAND_VERSION_9;
         if (leaves_1_3) {
             command_end_implicit_rights(db, settings);
+            archive_raise_old_keep(db, settings->archive);
         }
         settings->command_version = command->version_reached->version;
         db_settings_put(db, settings);

@@ -177,8 +177,14 @@ Weir__QueueRow *db_queue_since(struct db *db, enum db_queue_filter filter, uint6
         [DB_QUEUES_ALL] = DB_QUEUE_SINCE,
         [DB_QUEUES_WITH_DROPS] = DB_QUEUE_WITH_DROPS,
         [DB_QUEUES_WITHOUT_KEY] = DB_QUEUE_WITHOUT_KEY,
+        [DB_QUEUES_WITH_DUE] = DB_QUEUE_WITH_DUE,
     };
     return read_row(db, DB_USE(db, statements[filter], version), arena);
+}
+
+uint64_t db_queues_with_drops(struct db *db)
+{
+    return DB_NUMBER(db, DB_QUEUE_DROPS_COUNT);
 }
 
 void db_queue_put(struct db *db, Weir__QueueRow *row, uint64_t due_ms)
@@ -192,9 +198,9 @@ void db_queue_put(struct db *db, Weir__QueueRow *row, uint64_t due_ms)
     t->tombstones -= was_tombstone;
 
     row->version = db_queue_version_take(db);
-    DB_RUN(db, DB_QUEUE_PUT, row->version, row->id, row->name, row->stream,
-           row->deleted ? "" : row->settings->dead_letter_queue, row->n_dropped, row->key_status,
-           due_ms, &row->base);
+    DB_RUN(db, DB_QUEUE_PUT, row->version, row->id, row->deleted ? "" : row->name,
+           row->deleted ? 0 : row->stream, row->deleted ? "" : row->settings->dead_letter_queue,
+           row->n_dropped, row->deleted ? 0 : row->key_status, due_ms, &row->base);
     t->count += !row->deleted;
     t->bytes += row->deleted ? 0 : weir__queue_row__get_packed_size(row);
     t->tombstones += row->deleted && row->n_dropped == 0;

@@ -39,12 +39,19 @@ bool db_queue_has_suffix(struct db *db, const char *suffix);
 /* The one whose `due_ms` has passed longest ago. */
 Weir__QueueRow *db_queue_due(struct db *db, uint64_t now_ms, struct arena *arena);
 
-enum db_queue_filter { DB_QUEUES_ALL, DB_QUEUES_WITH_DROPS, DB_QUEUES_WITHOUT_KEY };
+enum db_queue_filter {
+    DB_QUEUES_ALL,
+    DB_QUEUES_WITH_DROPS,
+    DB_QUEUES_WITHOUT_KEY,
+    DB_QUEUES_WITH_DUE
+};
 /* The first whose version is above `version`, deleted or not. */
 Weir__QueueRow *db_queue_since(struct db *db, enum db_queue_filter filter, uint64_t version,
                                struct arena *arena);
 
-/* Gives the row the next version. `due_ms`: when a layout of it can be dropped; 0: none can. */
+uint64_t db_queues_with_drops(struct db *db);
+
+/* Gives the row the next version. `due_ms`: when a layout or an undo of it can be dropped; 0: none can. */
 void db_queue_put(struct db *db, Weir__QueueRow *row, uint64_t due_ms);
 /* After the restore of a backup: brokers need all rows again, and ledgers may have unknown parts. */
 void db_queues_renew(struct db *db);

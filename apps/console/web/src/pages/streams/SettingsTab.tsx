@@ -290,7 +290,8 @@ function Delete({ stream: { name: stream, records, consumers, deliveries } }: Pr
         onDone={() => navigate("/streams")}
       >
         <p>
-          This deletes <b>{isKnown(records) ? plural(records, "record") : "all its records"}</b> for good.
+          This deletes <b>{isKnown(records) ? plural(records, "record") : "all its records"}</b>. Without an
+          archive, that cannot be undone.
           {readers.length > 0 && (
             <>
               {" "}
