@@ -107,6 +107,8 @@ struct plan_given sql_given(struct program *program)
 {
     return (struct plan_given){.describe = describe,
                                .context = program,
+                               .is_bounded = program->until_now,
+                               .now_ms = (int64_t)clock_unix_ms(),
                                .wants_retractions =
                                    program->json && args_given(&program->args, "--changes", 0)};
 }

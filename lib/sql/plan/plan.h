@@ -115,10 +115,12 @@ struct plan {
     size_t operator_count;
     size_t select;           /* the stream of a bare SELECT; SIZE_MAX: there is none */
     bool is_select_standard; /* its dialect */
-    bool needs_order;        /* ways meet: rows must come one by one */
-    bool has_state;          /* some row depends on another one: all shards are read in one order */
-    enum input_order order;  /* what the text asks for */
-    int64_t window_ms;       /* the longest window; what came before has no part in later results */
+    bool
+        is_select_final; /* its rows are final, and in no order of time: see plan_given.is_bounded */
+    bool needs_order;    /* ways meet: rows must come one by one */
+    bool has_state;      /* some row depends on another one: all shards are read in one order */
+    enum input_order order; /* what the text asks for */
+    int64_t window_ms;      /* the longest window; what came before has no part in later results */
     /* Results of GROUP BY are due at multiples of this arrival time; the longest such. 0: none are. */
     int64_t tumble_ms;
     bool needs_sequence_numbers;
@@ -140,6 +142,10 @@ struct plan_given {
     /* Whether the plan may keep so many bytes; if not, it sets *error. May be NULL. */
     bool (*may_take)(void *context, size_t bytes, struct error *error);
     void *context;
+    /* The input ends, and task_finish() then says so. Standard SQL without EMIT CHANGES gives final rows, many
+     * of them only in that call. Such a plan takes no snapshots. */
+    bool is_bounded;
+    int64_t now_ms;         /* with is_bounded: CURRENT_TIMESTAMP of such queries */
     bool wants_retractions; /* in results that are only printed, where the query allows them */
     /* The text was stored by a release that checked less, and must go on running: formats of times
      * are not checked before the rows come, and CSV may have more fields and other encodings. */
