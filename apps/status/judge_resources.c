@@ -185,6 +185,22 @@ static void judge_audit(struct judge *judge, const char *name, const char *metri
     }
 }
 
+static void judge_set_aside(struct judge *judge, const char *name, const char *metrics)
+{
+    char path[PROM_LABEL_BYTES];
+    double has_lost = 0;
+    while (prom_next(&metrics, "weir_set_aside_lost", "path", path, &has_lost)) {
+        const char *code = has_lost > 0 ? CODE(lost_data_set_aside) : CODE(data_set_aside);
+        judge_add(
+            judge, ABOUT(code, judge_kind_of(name), name), WARNING,
+            has_lost > 0
+                ? "save what you need, then run weirctl site dismiss --accept-loss"
+                : "wait: it is deleted when the standby is ready and the archive's --keep has passed",
+            "%s keeps its former data in %s%s", name, path,
+            has_lost > 0 ? ", which may have records that the new primary lacks" : "");
+    }
+}
+
 void judge_resources(struct judge *judge, const char *name, const char *metrics)
 {
     double most = prom_max(metrics, "process_max_fds"),
@@ -194,6 +210,7 @@ void judge_resources(struct judge *judge, const char *name, const char *metrics)
                   RAISE_DESCRIPTORS, "%s uses %.0f of its %.0f file descriptors", name, used, most);
     }
     judge_inodes(judge, name, metrics);
+    judge_set_aside(judge, name, metrics);
     judge_token_files(judge, name, metrics);
     judge_audit(judge, name, metrics);
     if (strcmp(judge_kind_of(name), "controller") == 0) {

@@ -33,7 +33,11 @@ void standby_state_text(const Weir__ArchiveStatus *status, const Weir__SiteRepor
                        (readiness.troubles & STANDBY_OBSTACLE) != 0 ? report->obstacle
                                                                     : readiness.why);
     } else if (readiness.troubles != 0 && report->role == SITE_ROLE(STANDBY)) {
-        (void)snprintf(out, SITE_TEXT_BYTES, "not ready for a switch: %.280s", readiness.why);
+        char lacks[STANDBY_LACKS_BYTES];
+        standby_lacks_text(report, lacks);
+        (void)snprintf(out, SITE_TEXT_BYTES, "not ready%s: %.280s",
+                       lacks[0] != '\0' ? "" : " for a switch",
+                       lacks[0] != '\0' ? lacks : readiness.why);
     } else {
         (void)snprintf(out, SITE_TEXT_BYTES, "%s",
                        report->role == SITE_ROLE(STANDBY) ? "ready to take over"
@@ -88,13 +92,16 @@ static void standby_write_report(const Weir__ArchiveStatus *status, const char *
     json_string(json, "role", standby_role_name(report));
     standby_state_text(status, report, text);
     json_string(json, "state", text);
-    unsigned troubles = standby_readiness(status, report).troubles;
+    const struct readiness readiness = standby_readiness(status, report);
+    unsigned troubles = readiness.troubles;
     json_bool(json, "is_ready", troubles == 0);
     json_bool(json, "is_silent", (troubles & STANDBY_SILENT) != 0);
     json_bool(json, "is_behind", report->is_behind);
     json_bool(json, "is_too_old", report->is_too_old);
     json_string(json, "obstacle", report->obstacle);
-    json_number(json, "behind_ms", report->behind_ms);
+    standby_lacks_text(report, text);
+    json_string(json, "lacks", text);
+    json_number(json, "behind_ms", report->line != 0 ? readiness.loss_ms : 0);
     json_number(json, "reported_ms", report->time_ms);
     json_number(json, "proven_ms", report->proven_ms);
     json_string(json, "release", report->release);
@@ -132,7 +139,13 @@ static void judge_standby(struct judge *judge, const Weir__ArchiveStatus *status
     const char *name = report->name;
     const struct readiness readiness = standby_readiness(status, report);
     if ((readiness.troubles & STANDBY_UNREAD) != 0) {
-        return; /* a finding about the archive's workers names the cause */
+        /* If no worker reaches the store at all, a finding about them names the cause. */
+        if (status->time_ms > report->silent_ms && standby_reads_store(status)) {
+            judge_add(judge, ABOUT(CODE(standby_silent), "cluster", "", SITE_STATUS_COMMAND),
+                      severity, "let this site's keys list and read the folder sites/ in the store",
+                      "the report of the standby %s cannot be read", name);
+        }
+        return;
     }
     if ((readiness.troubles & STANDBY_SILENT) != 0) {
         judge_duration(status->time_ms - report->time_ms, text);
@@ -152,13 +165,19 @@ static void judge_standby(struct judge *judge, const Weir__ArchiveStatus *status
         judge_add(judge, ABOUT(CODE(standby_not_ready), "cluster", "", SITE_STATUS_COMMAND),
                   severity, "remove the cause: the standby checks again by itself",
                   "the standby %s could not take over: %s", name, report->obstacle);
+    } else if ((readiness.troubles & STANDBY_SERVES_LESS) != 0 &&
+               report->role == SITE_ROLE(STANDBY)) {
+        standby_lacks_text(report, text);
+        judge_add(judge, ABOUT(CODE(standby_not_ready), "cluster", "", SITE_STATUS_COMMAND),
+                  severity, "give it what the primary has. In a disaster it can take over without",
+                  "the standby %s would serve less than the primary: %s", name, text);
     } else if (readiness.troubles == STANDBY_OTHER_LINE) {
         judge_add(judge, ABOUT(CODE(standby_not_ready), "cluster", "", SITE_STATUS_COMMAND),
                   severity, "wait: the standby looks for a newer line with each check of a state",
                   "the standby %s is not ready for a switch: %s", name, readiness.why);
     }
     if (report->is_behind) {
-        judge_duration(report->behind_ms, text);
+        judge_duration(readiness.loss_ms, text);
         judge_add(
             judge, ABOUT(CODE(standby_behind), "cluster", "", SITE_STATUS_COMMAND), severity,
             "check the primary and its archive; if the primary is lost: weirctl site takeover at the standby",

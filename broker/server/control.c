@@ -4,11 +4,15 @@
  * in a heartbeat hold for every loop. It also waits for a loop that is late, so one that hangs stops
  * the heartbeats. */
 
+#include <string.h>
+
 #include "base/random.h"
 #include "base/tick.h"
 #include "base/trace.h"
 #include "broker/server/server_internal.h"
+#include "lib/process/aside.h"
 #include "lib/process/start_over.h"
+#include "proto/schema/site_services.h"
 
 enum {
     POLL_MS = 200,
@@ -101,6 +105,10 @@ static void before_beat(void *context)
     struct server *s = context;
     if (s->loop_count == 1) {
         poll_groups(s->control, NULL);
+    }
+    const Weir__ClusterSettings *settings = route_settings(s->control->view.route);
+    if (settings != NULL && settings->site != NULL && settings->site->next == NULL) {
+        aside_obey(settings->site->aside_expired_ms, settings->site->aside_dismissed_ms);
     }
     for (uint32_t i = 0; i < s->group_count; i++) {
         Weir__BrokerBeat beat;
@@ -200,11 +208,14 @@ static void on_refused(void *context, const struct error *why)
     stop(context, why->status, "the controllers refuse this broker", why->text);
 }
 
-static void on_given_up(void *context, bool keeps_data)
+static void on_given_up(void *context, const char *hint)
 {
+    enum set_aside_kind kind = strcmp(hint, "given-up") == 0              ? SET_ASIDE_DISCARDED
+                               : strcmp(hint, "given-up-keep-spare") == 0 ? SET_ASIDE_AS_SPARE
+                                                                          : SET_ASIDE_WITH_LOSS;
     struct server *s = context;
     struct error error;
-    if (disks_give_up(s->disks, keeps_data, &error) != STATUS_OK) {
+    if (disks_give_up(s->disks, kind, &error) != STATUS_OK) {
         stop(s, STATUS_IO, "the site has started over, but this broker cannot", error.text);
         return;
     }
@@ -223,6 +234,17 @@ static void on_doubts_changed(void *context)
     control_visit(context, judge_again, NULL);
 }
 
+static uint32_t served_protocols(const struct server_config *config)
+{
+    return (config->kinesis_listen_port != 0 ? SERVICE_AWS : 0U) |
+           (config->kinesis_cleartext_port != 0 ? SERVICE_AWS_CLEARTEXT : 0U) |
+           (config->kinesis_endpoints[0] != '\0' ? SERVICE_AWS_ENDPOINTS : 0U) |
+           (config->kafka_listen_port != 0 ? SERVICE_KAFKA : 0U) |
+           (config->kafka_cleartext_port != 0 ? SERVICE_KAFKA_CLEARTEXT : 0U) |
+           (config->kafka_endpoints[0] != '\0' ? SERVICE_KAFKA_ENDPOINTS : 0U) |
+           (config->endpoints[0] != '\0' ? SERVICE_NATIVE_ENDPOINTS : 0U);
+}
+
 enum status control_open(struct server *s, struct error *error)
 {
     const struct server_config *config = s->config;
@@ -236,6 +258,7 @@ enum status control_open(struct server *s, struct error *error)
         .host = s->advertised_host,
         .port = config->advertised_port != 0 ? config->advertised_port : config->listen_port,
         .kafka_listeners = s->entrances.kafka.text,
+        .protocols = served_protocols(config),
         .needs_verifiers = s->entrances.kafka.count > 0,
         .disks = s->disks,
         .presence = s->presence,

@@ -16,7 +16,7 @@ weir_library(controller_active
             archive/archive_keys.c archive/archive_recovery_key.c archive/archive_safe.c archive/archive_status.c archive/archive_sync.c archive/archive_undo.c archive/escrow_feed.c archive/escrow_page.c
             archive/escrow_return.c
             site/archive_calls.c site/site.c site/site_claims.c site/site_holdings.c site/site_lost.c site/site_switch.c site/standby.c
-            site/standby_control.c site/standby_reports.c
+            site/standby_control.c site/standby_reports.c site/standby_services.c
             definitions/definitions.c definitions/registries.c definitions/sql_rules.c
             teams/owners.c teams/team_report.c teams/team_shares.c teams/team_sums.c teams/team_topics.c teams/teams.c teams/usage.c
             teams/usage_flows.c teams/usage_levels.c teams/usage_report.c

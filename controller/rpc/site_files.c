@@ -162,15 +162,15 @@ static enum status site_files_leave_log(const char *dir, const Weir__SiteStart *
         "starts", "own-starts", "stamps",          "rejoin",      "rejoined", SITE_FILE_START,
         NULL};
     char aside[40];
-    (void)snprintf(aside, sizeof(aside), "set-aside-%" PRIu64, start->asked_ms / 1000);
+    (void)snprintf(aside, sizeof(aside), SET_ASIDE_PREFIX "%" PRIu64 "%s", start->asked_ms / 1000,
+                   start->loses_nothing ? SET_ASIDE_SPARE : "");
     site_files_drop_state(dir, SITE_FILE_START, start->id);
     enum status status = set_aside_files(dir, log, aside, error);
     if (status != STATUS_OK) {
         return status;
     }
     if (start->home->n_given_up > 0 && start->home->given_up[0]->keeps_data) {
-        trace(TRACE_WARNING, "server", "the former metadata is in %s/%s, until somebody deletes it",
-              dir, aside);
+        trace(TRACE_WARNING, "server", "the former metadata is in %s/%s", dir, aside);
     } else {
         set_aside_discard(dir, aside);
     }

@@ -18,6 +18,7 @@
 #include "controller/rpc/internal.h"
 #include "controller/rpc/site_files.h"
 #include "controller/state/secret/secret.h"
+#include "lib/process/aside.h"
 #include "lib/process/start_over.h"
 #include "proto/schema/in_arena.h"
 #include "proto/schema/site_rules.h"
@@ -377,6 +378,10 @@ static void stage_start_over_if(struct controller *c, uint64_t decided_id)
 void site_stage_look(struct controller *c)
 {
     const Weir__Site *site = watch_settings(c->watch)->site;
+    /* A restored state has the other site's times, until its first entry. */
+    if (site != NULL && site->next == NULL && !db_is_to_be_renewed(c->db)) {
+        aside_obey(site->aside_expired_ms, site->aside_dismissed_ms);
+    }
     if (site != NULL && site->next != NULL && site->next->step == START_STEP(DECIDED)) {
         stage_start_over_if(c, site->next->id);
     }

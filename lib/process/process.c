@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/descriptors.h"
 #include "base/trace.h"
+#include "lib/process/aside.h"
 #include "lib/process/config.h"
 #include "lib/process/log_sink.h"
 #include "lib/process/resources.h"
@@ -133,6 +134,7 @@ static void write_metrics(const struct process *p, bool is_ready, bool is_summar
         net_tls_write_authorities(p->options.tls[0], m);
     }
     resources_write_metrics(p->options.data_dirs, p->options.data_dir_count, m);
+    aside_write_metrics(m);
     audit_write_metrics(p->audit, m);
     if (is_summary && p->options.summary != NULL) {
         p->options.summary(p->options.context, m);
@@ -383,6 +385,7 @@ enum status process_open(struct process *p, const struct process_options *option
     p->options = *options;
     p->started_ms = net_wall_ms();
     descriptors_raise_limit();
+    aside_open(options->data_dirs, options->data_dir_count);
     if (options->directory != NULL && audit_open(options->directory, options->audit, options->loop,
                                                  &p->audit, error) != STATUS_OK) {
         return error->status;

@@ -104,8 +104,8 @@ def test_a_standby_takes_over_and_the_old_site_becomes_the_standby(sites):
     sites.wait(b, "its loss is counted", lambda: b.json("weirctl", "site", "lost"))
     sites.ctl(b, "site follow")
     assert sites.status(b)["role"] == "standby"
-    for site in a, b:
-        sites.wait(site, "it is healthy", lambda site=site: not sites.findings(site))
+    for site, code in (a, "lost_data_set_aside"), (b, "data_set_aside"):
+        sites.wait(site, "it has only its former data", lambda site=site, code=code: set(sites.findings(site)) == {code})
 
 
 class Flows:

@@ -13,7 +13,12 @@
 #include "base/minmax.h"
 #include "base/trace.h"
 
-enum { RETRY_MS = 1000, UNADOPTED_LOOK_MS = 10000 };
+enum {
+    RETRY_MS = 1000,
+    UNADOPTED_LOOK_MS = 10000,
+    SETTLED_LOOK_LAGS = 60,
+    SETTLED_WHOLE_LOOKS = 15
+};
 
 /* Times are steady. */
 struct neighbor {
@@ -29,6 +34,8 @@ struct survey {
     uint64_t began_ms;  /* of the first look; 0: there was none */
     uint64_t looked_ms; /* of the last */
     uint64_t silence_ms;
+    bool is_final;     /* its claim fences the old lines */
+    bool is_alone;     /* it has watched for long enough, and no other line lives */
     uint64_t whole_ms; /* of the last look that listed all states */
     bool is_whole;     /* this one does */
     struct neighbor *neighbors;
@@ -90,6 +97,10 @@ static enum status look_at_line(void *context, const char *name, uint64_t bytes)
         s->neighbors[s->count++] = (struct neighbor){.line = line};
     }
     struct neighbor *neighbor = &s->neighbors[at];
+    if (s->is_final && s->began_ms != 0 && is_old(&s->job.view, line) &&
+        line != s->job.view.old_lines[0]) {
+        return STATUS_OK; /* its cluster would see a claim before its first upload (A41) */
+    }
     const struct archive_name before = neighbor->newest;
     const struct archive_io *io = s->job.io;
     enum status status =
@@ -104,16 +115,29 @@ static enum status look_at_line(void *context, const char *name, uint64_t bytes)
     return status;
 }
 
+/* Then it only looks out for new restores, and seldom. */
+static bool is_settled(const struct survey *s)
+{
+    return s->is_final && s->is_alone;
+}
+
+static uint64_t longest_gap_ms(const struct survey *s)
+{
+    return max_u64(s->silence_ms / 2,
+                   is_settled(s) ? 2 * s->job.view.lag_ms * SETTLED_LOOK_LAGS : 0);
+}
+
 /* A line may have thousands of states. Its next one sorts last, unless its clocks were set back. */
 static enum status look(struct survey *s)
 {
     const struct archive_io *io = s->job.io;
     uint64_t now_ms = clock_steady_ms();
-    s->is_whole = now_ms >= s->whole_ms + s->silence_ms / 2;
+    s->is_whole =
+        now_ms >= s->whole_ms + longest_gap_ms(s) * (is_settled(s) ? SETTLED_WHOLE_LOOKS : 1);
     enum status status = io->list_lines(io->context, look_at_line, s, &s->job.error);
     if (status == STATUS_OK) {
         /* While the store was away, the others could not write either. */
-        bool was_blind = s->began_ms == 0 || now_ms > s->looked_ms + s->silence_ms / 2;
+        bool was_blind = s->began_ms == 0 || now_ms > s->looked_ms + longest_gap_ms(s);
         s->began_ms = was_blind ? now_ms : s->began_ms;
         s->looked_ms = now_ms;
         s->whole_ms = s->is_whole ? now_ms : s->whole_ms;
@@ -122,7 +146,7 @@ static enum status look(struct survey *s)
 }
 
 /* With the lock. */
-static void publish(const struct survey *s, struct worker *worker)
+static void publish(struct survey *s, struct worker *worker)
 {
     const struct archive_view *view = &s->job.view;
     Weir__ArchiveNeighbors seen = WEIR__ARCHIVE_NEIGHBORS__INIT;
@@ -144,9 +168,9 @@ static void publish(const struct survey *s, struct worker *worker)
             seen.writes = neighbor->writes;
         }
     }
-    bool is_alone = seen.line == 0 && s->looked_ms >= s->began_ms + s->silence_ms;
+    s->is_alone = seen.line == 0 && s->looked_ms >= s->began_ms + s->silence_ms;
     worker->neighbors = seen;
-    worker->alone_until_ms = is_alone ? s->looked_ms + s->silence_ms / 2 : 0;
+    worker->alone_until_ms = s->is_alone ? s->looked_ms + longest_gap_ms(s) : 0;
     worker->surveyed_line = s->line;
 }
 
@@ -200,7 +224,10 @@ static enum status run_once(struct survey *s, struct worker *worker)
 {
     const struct archive_view *view = &s->job.view;
     uint32_t generation = worker->generation;
-    uint64_t look_ms = min_u64(view->lag_ms, worker->is_adopted ? UINT64_MAX : UNADOPTED_LOOK_MS);
+    s->is_final = worker->is_adopted && worker->site.has_own && worker->site.standing.rank.is_final;
+    uint64_t look_ms =
+        is_settled(s) ? SETTLED_LOOK_LAGS * view->lag_ms
+                      : min_u64(view->lag_ms, worker->is_adopted ? UINT64_MAX : UNADOPTED_LOOK_MS);
     bool claims = worker->wants_generation && view->generation == 0;
     bool looks = view->old_line_count > 0 &&
                  (s->began_ms == 0 || clock_steady_ms() >= s->looked_ms + look_ms);

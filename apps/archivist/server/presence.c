@@ -184,9 +184,17 @@ struct look {
     bool is_empty, had_marker, has_marker;
 };
 
-static enum status take_look(struct lane *lane, struct look *look, struct error *error)
+static enum status take_look(struct lane *lane, bool is_in_doubt, struct look *look,
+                             struct error *error)
 {
     const struct archive_name marker = archive_marker_name(lane->line);
+    if (!is_in_doubt && look->known.marked_line == lane->line) { /* a listing costs more */
+        enum status read = read_object(lane, marker.text, error);
+        look->had_marker = look->has_marker = read == STATUS_OK;
+        if (read == STATUS_OK || read == STATUS_UNAVAILABLE || read == STATUS_CANCELLED) {
+            return read;
+        }
+    }
     enum status status = list_below(lane, "", true, find_any, NULL, error);
     if (status == STATUS_MORE) {
         status = read_object(lane, marker.text, error);
@@ -243,7 +251,7 @@ enum status presence_confirm(struct lane *lane, bool is_in_doubt, struct error *
     if (is_needless) {
         return STATUS_OK;
     }
-    enum status status = take_look(lane, &look, error);
+    enum status status = take_look(lane, is_in_doubt, &look, error);
     status = status == STATUS_OK ? presence_confirm_current(lane, error) : status;
     bool was_marker_lost =
         look.has_marker && !look.had_marker && look.known.marked_line == lane->line;

@@ -10,6 +10,7 @@
 
 #include "base/cleanup.h"
 #include "base/clock.h"
+#include "base/hash.h"
 #include "base/minmax.h"
 #include "base/sha256.h"
 #include "base/trace.h"
@@ -20,11 +21,15 @@
 
 enum {
     STANDBY_IDLE_MS = 500,
-    STANDBY_HURRY_MS = 100, /* while the site is about to start over */
-    STANDBY_CLAIMS_MS = 1000,
+    STANDBY_HURRY_MS = 100,     /* while the site is about to start over */
+    STANDBY_CLAIMS_MS = 1000,   /* while a switch or a start is under way */
+    STANDBY_SWITCH_MS = 120000, /* from a hint to the switch's claim, at most */
+    STANDBY_HINT_MS = 2000,
+    STANDBY_LOOK_LAGS = 3,
+    STANDBY_LIST_MS = 60000, /* for further standbys, once there is one */
     STANDBY_LOOK_MS_MIN = 2000,
     STANDBY_LOOK_MS_MAX = 15000,
-    STANDBY_PROOF_LAGS = 10,
+    STANDBY_PROOF_LAGS = 30,
     STANDBY_PROOF_MS_MIN = 10000,
     STANDBY_PROOF_MS_MAX = 600000,
     STANDBY_PROOF_SHARE = 50, /* early proofs take at most this part of the time */
@@ -43,6 +48,7 @@ struct standby {
     uint64_t revision;                /* of the lane's location, plus 1; 0: it has none */
     struct error errors[STANDBY_WORKS];
     struct standby_lines lines;
+    struct standby_names names;
 
     /* What it has found, and when it looks again. */
     Weir__SiteSurvey survey;
@@ -50,9 +56,12 @@ struct standby {
     char release[STANDBY_RELEASE_BYTES];
     uint64_t claims_ms, look_ms, proof_ms, report_ms, clean_ms, start_ms;
     uint64_t proven_ms, proof_took_ms;
-    uint64_t proven_state_ms; /* the time in the name of the newest state at the last proof */
-    uint64_t reported_ms;     /* the time_ms of the report that it has last stored; 0: not known */
-    uint64_t twin_ms;         /* until then it reports that another standby has its name */
+    uint64_t proven_index; /* of the newest state at the last proof */
+    uint64_t list_ms, hint_ms, hurries_until_ms, handover; /* A78 */
+    Weir__SiteServices needs;
+    uint64_t stored_ms, stored_gist; /* when it has last stored a report, and of what */
+    uint64_t reported_ms; /* the time_ms of the report that it has last stored; 0: not known */
+    uint64_t twin_ms;     /* until then it reports that another standby has its name */
 
     /* For the next start. */
     uint64_t claimed_line, claimed_ms, offered_ms;
@@ -97,7 +106,8 @@ static uint64_t standby_lag_ms(const struct standby *s)
 
 static uint64_t standby_look_pause_ms(const struct standby *s)
 {
-    return min_u64(max_u64(standby_lag_ms(s), STANDBY_LOOK_MS_MIN), STANDBY_LOOK_MS_MAX);
+    uint64_t lags = s->reply->site->fence == SITE_FENCE(STANDBY) ? STANDBY_LOOK_LAGS : 1;
+    return min_u64(max_u64(lags * standby_lag_ms(s), STANDBY_LOOK_MS_MIN), STANDBY_LOOK_MS_MAX);
 }
 
 /* ---- the survey ---- */
@@ -115,6 +125,9 @@ static void standby_send_survey(struct standby *s)
             max_u64(archive_name_time(primary->cut.text), archive_name_time(primary->state.text));
         survey->oldest_ms = standby_oldest_ms(&s->lines, survey->safe_ms);
         survey->primary_commands = primary->commands;
+        survey->keep_ms = primary->keep_ms;
+        s->needs = primary->services;
+        survey->needs = primary->has_services ? &s->needs : NULL;
     }
     survey->release = s->release;
     survey->is_proven = s->proven_ms != 0;
@@ -160,12 +173,44 @@ static enum status standby_look_at_line(struct standby *s, struct error *error)
     return status == STATUS_OK ? standby_follow_line(s->lane, s->lines.primary, error) : status;
 }
 
-/* Reports that cannot be read are replaced by none, since old ones would call their sites silent. */
+/* A listing costs twelve times as much as a read. */
 static enum status standby_look_at_reports(struct standby *s, struct error *error)
 {
+    bool has_standby = false;
+    for (size_t i = 0; i < s->survey.n_reports; i++) {
+        const Weir__SiteReport *report = s->survey.reports[i];
+        has_standby |= report->role != SITE_ROLE(PRIMARY) && report->silent_ms > s->reply->time_ms;
+    }
+    bool lists =
+        !has_standby || s->errors[WORK_LOOK].status != STATUS_OK || clock_steady_ms() >= s->list_ms;
+    s->list_ms = lists ? clock_steady_ms() + STANDBY_LIST_MS : s->list_ms;
     arena_release(&s->report_arena);
     s->report_arena = (struct arena){0};
-    return standby_read_reports(s->lane, &s->report_arena, &s->survey, error);
+    return standby_read_reports(s->lane, &s->names, lists, &s->report_arena, &s->survey, error);
+}
+
+/* A78: a primary announces its switch, so that an idle standby need not list the claims each second. */
+static void standby_exchange_hint(struct standby *s)
+{
+    const Weir__Site *site = s->reply->site;
+    const Weir__SiteHandover *handover =
+        site_handover(&(Weir__ClusterSettings){.site = s->reply->site});
+    if (clock_steady_ms() < s->hint_ms) {
+        return;
+    }
+    if (handover != NULL && handover->id != s->handover && site->fence != SITE_FENCE(REPLACED)) {
+        const struct standby_hint hint = {s->reply->place->line, handover->id};
+        s->handover =
+            standby_put_hint(s->lane, hint, &(struct error){0}) == STATUS_OK ? hint.handover : 0;
+        s->hint_ms = clock_steady_ms() + STANDBY_HINT_MS;
+    } else if (site->fence == SITE_FENCE(STANDBY) && s->lines.primary != NULL) {
+        const struct standby_hint hint = standby_read_hint(s->lane);
+        if (hint.line == s->lines.primary->line && hint.handover != s->handover) {
+            s->handover = hint.handover;
+            s->hurries_until_ms = clock_steady_ms() + STANDBY_SWITCH_MS;
+        }
+        s->hint_ms = clock_steady_ms() + STANDBY_HINT_MS;
+    }
 }
 
 static void standby_look(struct standby *s)
@@ -174,7 +219,11 @@ static void standby_look(struct standby *s)
     bool follows = site->fence == SITE_FENCE(STANDBY);
     uint64_t now_ms = clock_steady_ms();
     bool looks = now_ms >= s->look_ms;
-    bool reads_claims = (follows || site->lacks_ends) && (looks || now_ms >= s->claims_ms);
+    /* A primary without services may run release 1.3, which writes no hints. */
+    bool hurries = !follows || site->next != NULL || now_ms < s->hurries_until_ms ||
+                   s->survey.needs == NULL || s->claims_ms == 0;
+    bool reads_claims =
+        (follows || site->lacks_ends) && (looks || (hurries && now_ms >= s->claims_ms));
     if (!looks && !reads_claims) {
         return;
     }
@@ -235,17 +284,17 @@ static bool standby_is_early(enum status status)
     return status == STATUS_STALE || status == STATUS_BUSY;
 }
 
-static uint64_t standby_newest_state_ms(const struct standby *s)
+static uint64_t standby_newest_index(const struct standby *s)
 {
-    return s->lines.primary != NULL ? archive_name_time(s->lines.primary->state.text) : 0;
+    return s->lines.primary != NULL ? archive_name_index(s->lines.primary->state.text) : 0;
 }
 
-/* A new state may revoke a certificate, so it is proven early if that is cheap. */
+/* A changed state may revoke a certificate, so it is proven early if that is cheap. */
 static bool standby_proof_is_due(const struct standby *s, uint64_t now_ms)
 {
     uint64_t pause_ms = max_u64(STANDBY_PROOF_MS_MIN, STANDBY_PROOF_SHARE * s->proof_took_ms);
     return now_ms >= s->proof_ms || (s->proven_ms != 0 && now_ms >= s->proven_ms + pause_ms &&
-                                     standby_newest_state_ms(s) > s->proven_state_ms);
+                                     standby_newest_index(s) != s->proven_index);
 }
 
 static void standby_prove(struct standby *s)
@@ -255,7 +304,7 @@ static void standby_prove(struct standby *s)
         return;
     }
     struct error error = {0};
-    s->proven_state_ms = standby_newest_state_ms(s);
+    s->proven_index = standby_newest_index(s);
     enum status status = standby_fetch_newest(s, "", &error);
     status = status == STATUS_OK ? standby_stage_all(s, 0, &error) : status;
     buf_release(&s->state.file);
@@ -380,6 +429,22 @@ static bool standby_has_twin(struct standby *s, const Weir__SiteReport *own)
     return clock_steady_ms() < s->twin_ms;
 }
 
+/* Of all but the figures that change with each look. Room counts only by whether it is enough. */
+static uint64_t standby_gist(Weir__SiteReport report)
+{
+    uint8_t packed[STANDBY_REPORT_BYTES_MAX];
+    Weir__SiteServices has = WEIR__SITE_SERVICES__INIT;
+    if (report.has != NULL) {
+        has = *report.has;
+        has.bytes = report.needs != NULL && has.bytes > report.needs->bytes;
+        report.has = &has;
+    }
+    report.time_ms = report.silent_ms = report.behind_ms = report.proven_ms = 0;
+    return weir__site_report__get_packed_size(&report) > sizeof(packed)
+               ? 0
+               : hash_name(bytes_of(packed, weir__site_report__pack(&report, packed)));
+}
+
 /* Nothing is written to a place without the cluster's states, which may be the wrong one. */
 static void standby_report(struct standby *s)
 {
@@ -394,6 +459,13 @@ static void standby_report(struct standby *s)
         report.obstacle = admin_text(
             "two standbys have this name: stop one, or run weirctl site follow --name NAME there");
     }
+    uint64_t gist = standby_gist(report), pause_ms = standby_look_pause_ms(s);
+    s->report_ms = clock_steady_ms() + STANDBY_LOOK_MS_MIN;
+    if (gist == s->stored_gist && s->reported_ms != 0 && own->role != SITE_ROLE(PRIMARY) &&
+        clock_steady_ms() >= s->twin_ms &&
+        clock_steady_ms() < s->stored_ms + min_u64(2 * pause_ms, STANDBY_LOOK_MS_MAX)) {
+        return;
+    }
     char name[ARCHIVE_NAME_BYTES];
     struct error error = {0};
     AUTO(free_pointer) uint8_t *packed = malloc(weir__site_report__get_packed_size(&report) + 1);
@@ -404,7 +476,8 @@ static void standby_report(struct standby *s)
             : standby_put(s->lane, name, bytes_of(packed, weir__site_report__pack(&report, packed)),
                           &error);
     s->reported_ms = standby_note(s, WORK_REPORT, status, &error) ? own->time_ms : 0;
-    s->report_ms = clock_steady_ms() + standby_look_pause_ms(s);
+    s->stored_ms = clock_steady_ms();
+    s->stored_gist = gist;
 }
 
 /* A restore reads the lines of other restores, so nothing is deleted under it. A failure stops no start. */
@@ -475,6 +548,7 @@ static void standby_work(struct standby *s)
     if (!standby_knows_place(s)) {
         return;
     }
+    standby_exchange_hint(s);
     standby_report(s);
     standby_clean(s);
     standby_look(s);

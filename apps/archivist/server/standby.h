@@ -3,8 +3,10 @@
 #pragma once
 
 #include "apps/archivist/server/worker.h"
+#include "lib/archive/site_name.h"
 
 enum { STANDBY_REPORTS_MAX = 32, STANDBY_RELEASE_BYTES = 32, STANDBY_TARGET_BYTES = 129 };
+enum { STANDBY_REPORT_BYTES_MAX = 4096 };
 
 /* ---- standby_store.c ---- */
 
@@ -18,6 +20,9 @@ struct standby_line {
     uint64_t lag_ms;
     uint64_t first_ms, life_ms; /* of the oldest state that was listed; archive_state_life_ms() */
     uint32_t commands;
+    uint64_t keep_ms;
+    bool has_services;
+    Weir__SiteServices services;
     char release[STANDBY_RELEASE_BYTES], target[STANDBY_TARGET_BYTES];
 };
 
@@ -31,7 +36,7 @@ struct standby_lines {
 /* Lists all lines, and chooses the primary's. NOT_FOUND: there is none. KEY_DENIED: `is_locked`. */
 NODISCARD enum status standby_find_primary(struct lane *lane, struct standby_lines *lines,
                                            struct error *error);
-/* Lists the line's new states and cuts. */
+/* Lists the line's new cuts, and its new states unless a new cut needs none of them. */
 NODISCARD enum status standby_follow_line(struct lane *lane, struct standby_line *line,
                                           struct error *error);
 /* As fetch_state_of_line(), and notes in `line` what the state says. */
@@ -49,13 +54,30 @@ uint64_t standby_oldest_ms(const struct standby_lines *lines, uint64_t safe_ms);
 NODISCARD enum status standby_read_claims(struct lane *lane, uint64_t only_line,
                                           struct arena *arena, Weir__SiteSurvey *out,
                                           struct error *error);
-/* Fills in the survey's reports, without those that cannot be understood. */
-NODISCARD enum status standby_read_reports(struct lane *lane, struct arena *arena,
-                                           Weir__SiteSurvey *out, struct error *error);
+struct standby_names {
+    char name[STANDBY_REPORTS_MAX][SITE_NAME_BYTES];
+    size_t count;
+};
+
+/* Fills in the survey's reports, without those that cannot be understood. With `lists` it first renews
+ * the names. */
+NODISCARD enum status standby_read_reports(struct lane *lane, struct standby_names *names,
+                                           bool lists, struct arena *arena, Weir__SiteSurvey *out,
+                                           struct error *error);
 
 /* NULL in *out: that site has no report, or none that can be understood. */
 NODISCARD enum status standby_read_report(struct lane *lane, const char *site, struct arena *arena,
                                           Weir__SiteReport **out, struct error *error);
+
+/* A78: names the last switch that a primary has begun. It only makes standbys look more often. */
+struct standby_hint {
+    uint64_t line, handover;
+};
+
+NODISCARD enum status standby_put_hint(struct lane *lane, struct standby_hint hint,
+                                       struct error *error);
+/* Zeros: there is none, or it cannot be read. */
+struct standby_hint standby_read_hint(struct lane *lane);
 
 NODISCARD enum status standby_put(struct lane *lane, const char *name, struct bytes body,
                                   struct error *error);

@@ -18,7 +18,7 @@
 #include "proto/schema/in_arena.h"
 #include "proto/schema/site_rules.h"
 
-enum { STANDBY_REPORT_BYTES_MAX = 4096, STANDBY_DELETE_MS = 5000, STANDBY_UNREAD_MS = 60000 };
+enum { STANDBY_DELETE_MS = 5000, STANDBY_UNREAD_MS = 60000 };
 
 /* ---- requests: names are below the cluster's directory ---- */
 
@@ -168,19 +168,23 @@ static enum status standby_list_states(struct lane *lane, struct standby_line *l
 enum status standby_follow_line(struct lane *lane, struct standby_line *line, struct error *error)
 {
     char time[24];
-    enum status status = standby_list_states(lane, line, error);
-    lane->follows_encrypted = archive_state_is_encrypted(line->state.text);
+    uint64_t cut_ms = archive_name_time(line->cut.text);
     (void)snprintf(time, sizeof(time), "%013" PRIu64,
-                   max_u64(archive_name_time(line->cut.text), archive_name_time(line->state.text)));
-    return status != STATUS_OK
-               ? status
-               : standby_list(lane,
-                              (struct standby_listing){
-                                  .prefix = archive_line_prefix(line->line, "cuts", "").text,
-                                  .after = archive_line_prefix(line->line, "cuts", time).text,
-                                  .visit = standby_note_cut,
-                                  .context = &line->cut},
-                              error);
+                   max_u64(cut_ms, archive_name_time(line->state.text)));
+    enum status status = standby_list(
+        lane,
+        (struct standby_listing){.prefix = archive_line_prefix(line->line, "cuts", "").text,
+                                 .after = archive_line_prefix(line->line, "cuts", time).text,
+                                 .visit = standby_note_cut,
+                                 .context = &line->cut},
+        error);
+    if (status == STATUS_OK &&
+        (archive_name_time(line->cut.text) == cut_ms ||
+         archive_name_index(line->cut.text) > archive_name_index(line->state.text))) {
+        status = standby_list_states(lane, line, error);
+    }
+    lane->follows_encrypted = archive_state_is_encrypted(line->state.text);
+    return status;
 }
 
 /* For the caller to free. NULL: they cannot be read. */
@@ -232,6 +236,13 @@ enum status standby_fetch(struct lane *lane, struct standby_line *line, const ch
     line->lag_ms = settings->archive->lag_ms;
     line->life_ms = archive_state_life_ms(settings->archive->keep_ms);
     line->commands = settings->command_version;
+    line->keep_ms = settings->archive->keep_ms;
+    line->has_services = settings->site != NULL && settings->site->services != NULL;
+    if (line->has_services) {
+        line->services = *settings->site->services;
+        line->services.base =
+            (ProtobufCMessage)PROTOBUF_C_MESSAGE_INIT(&weir__site_services__descriptor);
+    }
     (void)snprintf(line->target, sizeof(line->target), "%s", settings->archive->target);
     standby_read_release(&out->file, line->release);
     weir__cluster_settings__free_unpacked(settings, NULL);
@@ -312,6 +323,7 @@ static enum status standby_check_choice(const struct standby_lines *lines,
 enum status standby_find_primary(struct lane *lane, struct standby_lines *lines,
                                  struct error *error)
 {
+    const struct claim known = lines->primary != NULL ? lines->primary->rank : (struct claim){0};
     lines->primary = NULL;
     enum status status = standby_list(
         lane,
@@ -321,7 +333,8 @@ enum status standby_find_primary(struct lane *lane, struct standby_lines *lines,
     struct standby_line *best = NULL, *locked = NULL;
     for (size_t i = 0; i < lines->count && status == STATUS_OK; i++) {
         struct standby_line *line = &lines->all[i];
-        status = standby_judge_line(lane, line, error);
+        bool is_replaced = line->is_primary && claim_is_above(known, line->rank);
+        status = is_replaced ? STATUS_OK : standby_judge_line(lane, line, error);
         if (status == STATUS_KEY_DENIED) {
             locked = standby_line_is_past(line, locked) ? locked : line;
             status = STATUS_OK;
@@ -426,11 +439,6 @@ enum status standby_read_claims(struct lane *lane, uint64_t only_line, struct ar
 
 /* ---- reports ---- */
 
-struct standby_names {
-    char name[STANDBY_REPORTS_MAX][SITE_NAME_BYTES];
-    size_t count;
-};
-
 static enum status standby_note_report(void *context, const char *name)
 {
     struct standby_names *names = context;
@@ -489,22 +497,45 @@ enum status standby_read_report(struct lane *lane, const char *site, struct aren
     return status;
 }
 
-enum status standby_read_reports(struct lane *lane, struct arena *arena, Weir__SiteSurvey *out,
-                                 struct error *error)
+enum status standby_read_reports(struct lane *lane, struct standby_names *names, bool lists,
+                                 struct arena *arena, Weir__SiteSurvey *out, struct error *error)
 {
-    struct standby_names names = {0};
-    enum status status = standby_list(lane,
-                                      (struct standby_listing){.prefix = SITE_REPORT_PREFIX,
-                                                               .visit = standby_note_report,
-                                                               .context = &names},
-                                      error);
-    qsort(names.name, names.count, SITE_NAME_BYTES, standby_compare_names);
+    const struct standby_listing listing = {
+        .prefix = SITE_REPORT_PREFIX, .visit = standby_note_report, .context = names};
+    names->count = lists ? 0 : names->count;
+    enum status status = lists ? standby_list(lane, listing, error) : STATUS_OK;
+    qsort(names->name, names->count, SITE_NAME_BYTES, standby_compare_names);
     out->n_reports = 0;
     out->reports = arena_take(arena, STANDBY_REPORTS_MAX * sizeof(Weir__SiteReport *));
-    for (size_t i = 0; i < names.count && status == STATUS_OK && !arena->failed; i++) {
+    for (size_t i = 0; i < names->count && status == STATUS_OK && !arena->failed; i++) {
         status =
-            standby_read_report(lane, names.name[i], arena, &out->reports[out->n_reports], error);
+            standby_read_report(lane, names->name[i], arena, &out->reports[out->n_reports], error);
         out->n_reports += out->reports[out->n_reports] != NULL;
     }
     return status;
+}
+
+/* ---- the hint ---- */
+
+#define STANDBY_HINT_NAME SITE_REPORT_PREFIX "switch.hint" /* no site can have that name */
+
+enum status standby_put_hint(struct lane *lane, struct standby_hint hint, struct error *error)
+{
+    char text[40];
+    (void)snprintf(text, sizeof(text), "%016" PRIx64 " %016" PRIx64, hint.line, hint.handover);
+    return standby_put(lane, STANDBY_HINT_NAME, bytes_of_string(text), error);
+}
+
+struct standby_hint standby_read_hint(struct lane *lane)
+{
+    AUTO(buf_release) struct buf body = {0};
+    char text[40] = "", *rest = NULL;
+    enum standby_body kind;
+    if (standby_get(lane, STANDBY_HINT_NAME, STANDBY_REPORT_BYTES_MAX, &body, &kind,
+                    &(struct error){0}) == STATUS_OK &&
+        body.size > 0 && body.size < sizeof(text)) {
+        memcpy(text, body.data, body.size);
+    }
+    uint64_t line = strtoull(text, &rest, 16);
+    return (struct standby_hint){line, strtoull(rest, NULL, 16)};
 }

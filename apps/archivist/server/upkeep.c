@@ -2,9 +2,10 @@
 #include "apps/archivist/server/worker.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
+#include "base/minmax.h"
 #include "base/trace.h"
 
-enum { LAGS_PER_CHECK = 5, UPKEEP_RETRY_MS = 5000 };
+enum { LAGS_PER_CHECK = 5, LAGS_PER_IDLE_CHECK = 60, UPKEEP_RETRY_MS = 5000 };
 
 /* All functions are called with the lock, and may give it up meanwhile. */
 
@@ -51,14 +52,17 @@ void upkeep_run(struct lane *lane)
 {
     struct worker *worker = lane->worker;
     AUTO(archive_shelf_release) struct archive_shelf shelf = {.worker = worker->process->nonce};
-    uint64_t checked_ms = clock_steady_ms(), not_before_ms = 0;
+    uint64_t checked_ms = clock_steady_ms(), written_ms = checked_ms, not_before_ms = 0;
     worker_lock(worker);
     while (!worker_is_stopping(worker)) {
         struct archive_job job;
         enum status status = STATUS_OK;
         uint64_t now_ms = clock_steady_ms();
+        written_ms = worker->written_packs.size > 0 ? now_ms : written_ms;
         take_written(worker, &shelf);
-        if (now_ms >= checked_ms + LAGS_PER_CHECK * worker->view.lag_ms &&
+        uint64_t pause_ms =
+            min_u64((now_ms - written_ms) / 2, LAGS_PER_IDLE_CHECK * worker->view.lag_ms);
+        if (now_ms >= checked_ms + max_u64(pause_ms, LAGS_PER_CHECK * worker->view.lag_ms) &&
             lane_begin(lane, NULL, &job)) {
             checked_ms = now_ms;
             check_shelf(worker, &job, &shelf);

@@ -1,6 +1,7 @@
 /* weirctl site drill: has the standby restore everything, and then checks it as a client would
  * (docs/internals/archive.md, A74). */
 #include <stdio.h>
+#include <unistd.h>
 
 #include <weir/admin.h>
 #include <weir/queue.h>
@@ -8,13 +9,19 @@
 #include <weir/reader.h>
 
 #include "apps/cli/common/values.h"
+#include "apps/cli/cluster/processes.h"
 #include "apps/cli/site/site.h"
+#include "apps/status/aws_ports.h"
+#include "base/cleanup.h"
+#include "base/clock.h"
 #include "base/minmax.h"
 #include "base/stream_name.h"
 #include "client/admin/whole.h"
+#include "lib/archive/ready.h"
 #include "proto/schema/site_rules.h"
 
 enum { DRILL_FIRST_WINDOW_MS = 1000, DRILL_WINDOW_GROWTH = 16 };
+enum { DRILL_WORKERS_MS = 20000, DRILL_POLL_US = 250 * 1000, DRILL_CONNECT_MS = 3000 };
 
 struct drill {
     struct program *program;
@@ -170,6 +177,53 @@ static bool shows_earlier_time(const Weir__ArchiveStatus *status, const void *co
     return site_is_restored(status, context, progress);
 }
 
+/* ---- protocols, workers and room ---- */
+
+/* Every process has started over for the drill, and must find the restored cluster. */
+static bool drill_check_services(struct drill *drill)
+{
+    char lacks[STANDBY_LACKS_BYTES] = "";
+    for (uint64_t until_ms = clock_steady_ms() + DRILL_WORKERS_MS;; (void)usleep(DRILL_POLL_US)) {
+        AUTO(arena_release) struct arena arena = {0};
+        struct weir_error error;
+        const Weir__ArchiveStatus *status =
+            site_ask_status(drill->program, drill->program->timeout_ms, &arena, &error);
+        if (status == NULL || status->own_report == NULL) {
+            return drill_fails(drill, "the", "site",
+                               status == NULL ? error.text : "its drill has ended");
+        }
+        if ((standby_readiness(status, status->own_report).troubles & STANDBY_SERVES_LESS) == 0) {
+            return true;
+        }
+        if (clock_steady_ms() >= until_ms) {
+            standby_lacks_text(status->own_report, lacks);
+            (void)error_set(&drill->failure, STATUS_CORRUPT, "%s", lacks);
+            return false;
+        }
+    }
+}
+
+static bool drill_check_ports(struct drill *drill)
+{
+    AUTO(processes_release) struct processes processes = {0};
+    struct weir_error error;
+    struct error why;
+    if (processes_ask(drill->program, WEIR_PROCESS_SUMMARY, NULL, NULL, DRILL_CONNECT_MS,
+                      &processes, &error) != WEIR_OK) {
+        return drill_fails(drill, "the", "brokers", error.text);
+    }
+    enum status status = client_ports_try(&processes, DRILL_CONNECT_MS, &why);
+    if (status == STATUS_UNAVAILABLE) {
+        (void)fprintf(
+            stderr,
+            "warning: %s. Nor can any other broker's: repeat the drill on a machine in the clients' network\n",
+            why.text);
+    } else if (status != STATUS_OK) {
+        drill->failure = why;
+    }
+    return status == STATUS_OK || status == STATUS_UNAVAILABLE;
+}
+
 int run_site_drill(struct program *program, const char *const *words)
 {
     static const Weir__SiteStart__Kind kind = START_KIND(DRILL);
@@ -187,7 +241,8 @@ int run_site_drill(struct program *program, const char *const *words)
     if (code != EXIT_CODE_OK) {
         return code;
     }
-    bool has_passed = drill_check_streams(&drill) && drill_check_queues(&drill);
+    bool has_passed = drill_check_streams(&drill) && drill_check_queues(&drill) &&
+                      drill_check_services(&drill) && drill_check_ports(&drill);
     drill.result.failure = drill.failure.text;
     request.action = WEIR__SITE_CONTROL__ACTION__DRILLED;
     request.drill = &drill.result;

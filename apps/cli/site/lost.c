@@ -324,13 +324,26 @@ static int lost_print_list(struct lost *lost)
                : code;
 }
 
+/* False: some page, shard or queue has not answered. */
+static bool lost_count(struct lost *lost)
+{
+    if (lost_ask(lost) != EXIT_CODE_OK) {
+        return false;
+    }
+    lost_add_all(lost);
+    return !lost->has_unknown;
+}
+
+bool site_has_lost_nothing(struct program *program)
+{
+    AUTO(lost_release) struct lost lost = {.program = program, .only_counts = true};
+    return lost_count(&lost) && lost.rows == 0;
+}
+
 int site_require_nothing_lost(struct program *program)
 {
     AUTO(lost_release) struct lost lost = {.program = program, .only_counts = true};
-    if (lost_ask(&lost) == EXIT_CODE_OK) {
-        lost_add_all(&lost);
-    }
-    if (lost.first == NULL || lost.has_unknown) {
+    if (!lost_count(&lost)) {
         return program_fail(program, WEIR_UNAVAILABLE,
                             "what only this site has cannot be counted now: see weirctl site lost, "
                             "or give it up with --discard");

@@ -3,12 +3,18 @@
 #pragma once
 
 #include "apps/cli/common/program.h"
+#include "base/arena.h"
 #include "proto/schema/archive.pb-c.h"
 
 /* lost.c: fails unless the new primary has all records and messages of this replaced cluster. */
 int site_require_nothing_lost(struct program *program);
+/* The same as a question. False also if that cannot be told. */
+bool site_has_lost_nothing(struct program *program);
 
-/* start.c: asks the controllers. */
+/* start.c: NULL: `error` says why. */
+const Weir__ArchiveStatus *site_ask_status(struct program *program, uint32_t timeout_ms,
+                                           struct arena *arena, struct weir_error *error);
+/* Asks the controllers. */
 int site_control(struct program *program, Weir__SiteControl *request);
 /* Says whether the wait is over. Otherwise `progress` says what is awaited, with BUSY, or why the wait has
  * failed. */

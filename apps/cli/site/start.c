@@ -17,14 +17,13 @@ enum {
     SITE_POLL_US = 250 * 1000,
     SITE_POLL_CALL_MS = 2000,
     SITE_WAIT_MS = 3600 * 1000,
-    SITE_TELL_MS = 10000, /* what is awaited is printed when it has stayed the same for so long */
+    SITE_TELL_MS = 2000, /* what is awaited is printed when it has stayed the same for so long */
     SITE_FIRST_SURVEY_MS = 60000,
     SITE_FIRST_CHECK_MS = 8000, /* a new standby's obstacle counts when it has lasted so long */
 };
 
-/* NULL: `error` says why. */
-static const Weir__ArchiveStatus *site_ask_status(struct program *program, uint32_t timeout_ms,
-                                                  struct arena *arena, struct weir_error *error)
+const Weir__ArchiveStatus *site_ask_status(struct program *program, uint32_t timeout_ms,
+                                           struct arena *arena, struct weir_error *error)
 {
     Weir__Empty empty = WEIR__EMPTY__INIT;
     struct admin_read call = {RPC_ARCHIVE_STATUS, &empty.base, &weir__archive_status__descriptor,
@@ -162,7 +161,7 @@ static bool site_is_forgotten(const Weir__ArchiveStatus *status, const void *con
 
 /* ---- the commands ---- */
 
-/* Sets accept_loss if a replaced cluster has nothing of its own. */
+/* Sets accept_loss and loses_nothing if a replaced cluster has nothing of its own. */
 static int site_check_discard(struct program *program, Weir__SiteControl *request)
 {
     AUTO(arena_release) struct arena arena = {0};
@@ -176,10 +175,15 @@ static int site_check_discard(struct program *program, Weir__SiteControl *reques
         status->site->next != NULL) {
         return EXIT_CODE_OK;
     }
-    request->accept_loss = true;
     const Weir__ClusterSettings settings = {.site = status->site};
     char text[SITE_TEXT_BYTES];
     site_holdings_text(status->unprotected, text);
+    if (request->accept_loss) {
+        request->loses_nothing =
+            site_was_handed_over(&settings) ? text[0] == '\0' : site_has_lost_nothing(program);
+        return EXIT_CODE_OK;
+    }
+    request->accept_loss = request->loses_nothing = true;
     if (!site_was_handed_over(&settings)) {
         return site_require_nothing_lost(program);
     }
@@ -209,11 +213,33 @@ int run_site_follow(struct program *program, const char *const *words)
     request.accept_loss = values_text(&values, "--discard") != NULL;
     uint64_t until_ms = 0, *context = &until_ms;
     int code = values_finish(&values);
-    code =
-        code == EXIT_CODE_OK && !request.accept_loss ? site_check_discard(program, &request) : code;
+    code = code == EXIT_CODE_OK ? site_check_discard(program, &request) : code;
     code = code == EXIT_CODE_OK ? site_control(program, &request) : code;
     code = code == EXIT_CODE_OK ? site_await(program, site_follows, (const void *)&context) : code;
     return code == EXIT_CODE_OK ? run_site_status(program, words) : code;
+}
+
+/* The controllers let a takeover wait for what may pass, so that is told first. */
+static void site_tell_hindrance(struct program *program)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    struct weir_error error;
+    char lacks[STANDBY_LACKS_BYTES];
+    const Weir__ArchiveStatus *status = site_ask_status(program, SITE_POLL_CALL_MS, &arena, &error);
+    if (status == NULL) {
+        (void)fprintf(stderr, "waiting: %s. A majority of this site's controllers must run\n",
+                      error.text);
+    } else if (status->own_report != NULL) {
+        const struct readiness readiness = standby_readiness(status, status->own_report);
+        standby_lacks_text(status->own_report, lacks);
+        if (!readiness.can_take_over) {
+            (void)fprintf(stderr, "not ready: %s\n",
+                          status->own_report->obstacle[0] != '\0' ? status->own_report->obstacle
+                                                                  : readiness.why);
+        } else if (lacks[0] != '\0') {
+            (void)fprintf(stderr, "warning: this site serves less than the primary: %s\n", lacks);
+        }
+    }
 }
 
 int run_site_takeover(struct program *program, const char *const *words)
@@ -223,6 +249,7 @@ int run_site_takeover(struct program *program, const char *const *words)
     Weir__SiteControl request = WEIR__SITE_CONTROL__INIT;
     request.action = WEIR__SITE_CONTROL__ACTION__TAKEOVER;
     request.accept_loss = values_text(&values, "--accept-loss") != NULL;
+    site_tell_hindrance(program);
     int code = site_control(program, &request);
     code = code == EXIT_CODE_OK ? site_await(program, site_is_restored, &kind) : code;
     return code == EXIT_CODE_OK ? run_site_status(program, words) : code;
@@ -240,4 +267,14 @@ int run_site_forget(struct program *program, const char *const *words)
     int code = site_control(program, &request);
     code = code == EXIT_CODE_OK ? site_await(program, site_is_forgotten, words[0]) : code;
     return code == EXIT_CODE_OK ? run_site_status(program, words) : code;
+}
+
+int run_site_dismiss(struct program *program, const char *const *words)
+{
+    (void)words;
+    const struct values values = {.program = program};
+    Weir__SiteControl request = WEIR__SITE_CONTROL__INIT;
+    request.action = WEIR__SITE_CONTROL__ACTION__DISMISS;
+    request.accept_loss = values_text(&values, "--accept-loss") != NULL;
+    return site_control(program, &request);
 }

@@ -14,13 +14,17 @@ static void site_print_following(const Weir__ArchiveStatus *status, const Weir__
 {
     char behind[TEXT_DURATION_BYTES], when[TEXT_TIME_BYTES];
     if (report->line != 0) {
-        text_duration(report->behind_ms, behind);
+        const struct readiness readiness = standby_readiness(status, report);
+        char unprotected[SITE_TEXT_BYTES];
+        text_duration(readiness.loss_ms, behind);
+        site_holdings_text(status->unprotected, unprotected);
         (void)printf("follows      line %016" PRIx64 ", of release %s\n", report->line,
                      report->primary_release);
-        if ((standby_readiness(status, report).troubles & STANDBY_OUTDATED) != 0) {
-            (void)printf("behind       not known\n");
+        if ((readiness.troubles & STANDBY_OUTDATED) != 0) {
+            (void)printf("behind       not known: a takeover could lose the last %s\n", behind);
         } else {
-            (void)printf("behind       a takeover would lose at most the last %s\n", behind);
+            (void)printf("behind       a takeover would lose at most the last %s%s\n", behind,
+                         unprotected[0] != '\0' ? ", and all that is unprotected" : "");
         }
     }
     if (report->release[0] != '\0') {

@@ -35,6 +35,7 @@ static void beat(struct controllers *c)
     Weir__BrokerBeat message;
     disks_fill_beat(c->options.disks, &message);
     message.sequence = ++c->beat_sequence;
+    message.protocols = c->options.protocols;
     message.n_reachable =
         presence_reachable(c->options.presence, now(c), reachable, BEAT_PEERS_MAX);
     message.reachable = reachable;
@@ -316,7 +317,7 @@ static void registration_done(struct session_request *request, const struct sess
     if (reply->status == STATUS_OK && at->session != NULL) {
         take_registration(c, at, reply->body);
     } else if (has_hint(reply, "given-up") && c->options.given_up != NULL) {
-        c->options.given_up(c->options.context, has_hint(reply, "given-up-keep"));
+        c->options.given_up(c->options.context, reply->hint);
     } else if (has_hint(reply, "origin") ||
                (has_hint(reply, "duplicate") && reply->status == STATUS_BUSY)) {
         wait_rejected(c, reply->error.text);

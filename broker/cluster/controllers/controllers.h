@@ -43,6 +43,7 @@ struct controllers_options {
     const char *zone, *host;        /* as others reach us */
     uint16_t port;
     const char *kafka_listeners; /* as in struct route_broker; may be NULL */
+    uint32_t protocols;          /* as in BrokerBeat */
     struct disks *disks;
     struct presence *presence;
     struct cluster_view view; /* this thread's; only `writer` changes it */
@@ -60,7 +61,7 @@ struct controllers_options {
  * STALE: another start would be refused too. */
     void (*refused)(void *context, const struct error *why);
     /* Its site has started over, and has given up the metadata that its disks belong to. May be NULL. */
-    void (*given_up)(void *context, bool keeps_data);
+    void (*given_up)(void *context, const char *hint);
 };
 
 struct controllers;

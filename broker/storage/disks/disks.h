@@ -8,6 +8,7 @@
 #pragma once
 
 #include "base/disk_set.h"
+#include "base/set_aside.h"
 #include "broker/storage/log/log.h"
 #include "proto/schema/control.pb-c.h"
 
@@ -88,7 +89,7 @@ void disks_note_beat(struct disks *disks, uint32_t group, const Weir__BrokerBeat
 /* By its last beat. */
 bool disks_is_out(const struct disks *disks, uint32_t group);
 
-/* Has the next start begin with empty directories. With `keeps_data` their files are set aside, and
- * otherwise deleted. Blocks. IO. */
-NODISCARD enum status disks_give_up(const struct disks *disks, bool keeps_data,
+/* Has the next start begin with empty directories. `kind` says what becomes of their files.
+ * Blocks. IO. */
+NODISCARD enum status disks_give_up(const struct disks *disks, enum set_aside_kind kind,
                                     struct error *error);

@@ -18,7 +18,6 @@
 #include "base/trace.h"
 
 #define GIVEN_UP_MARK      "given-up"
-#define GIVEN_UP_KEPT      "set-aside-"
 #define GIVEN_UP_DISCARDED "discarded"
 
 enum { GIVEN_UP_NAME_BYTES = 40 };
@@ -36,11 +35,12 @@ static enum status given_up_mark(const char *path, const char *aside, struct err
                    : text_file_store(dir, path, GIVEN_UP_MARK, aside, error);
 }
 
-enum status disks_give_up(const struct disks *disks, bool keeps_data, struct error *error)
+enum status disks_give_up(const struct disks *disks, enum set_aside_kind kind, struct error *error)
 {
     char aside[GIVEN_UP_NAME_BYTES] = GIVEN_UP_DISCARDED;
-    if (keeps_data) {
-        (void)snprintf(aside, sizeof(aside), GIVEN_UP_KEPT "%" PRIu64, clock_unix_ms() / 1000);
+    if (kind != SET_ASIDE_DISCARDED) {
+        (void)snprintf(aside, sizeof(aside), SET_ASIDE_PREFIX "%" PRIu64 "%s",
+                       clock_unix_ms() / 1000, kind == SET_ASIDE_AS_SPARE ? SET_ASIDE_SPARE : "");
     }
     enum status status = STATUS_IO;
     for (uint32_t i = 0; i < disks->count && status != STATUS_OK; i++) {
@@ -59,7 +59,7 @@ static bool given_up_find(const struct disks *disks, char out[GIVEN_UP_NAME_BYTE
         AUTO(text_file_free) char *text = text_file_read(path, &ignored);
         if (text != NULL && strchr(text, '/') == NULL &&
             (strcmp(text, GIVEN_UP_DISCARDED) == 0 ||
-             strncmp(text, GIVEN_UP_KEPT, strlen(GIVEN_UP_KEPT)) == 0)) {
+             strncmp(text, SET_ASIDE_PREFIX, strlen(SET_ASIDE_PREFIX)) == 0)) {
             (void)snprintf(out, GIVEN_UP_NAME_BYTES, "%s", text);
             return true;
         }
@@ -94,8 +94,8 @@ enum status disks_leave_given_up(const struct disks *disks, struct error *error)
         if (strcmp(aside, GIVEN_UP_DISCARDED) == 0) {
             set_aside_discard(disks->disk[i].path, aside);
         } else if (is_marked[i]) {
-            trace(TRACE_WARNING, "disks", "the former data is in %s/%s, until somebody deletes it",
-                  disks->disk[i].path, aside);
+            trace(TRACE_WARNING, "disks", "the former data is in %s/%s", disks->disk[i].path,
+                  aside);
         }
         status = is_marked[i] ? given_up_unmark(disks->disk[i].path, error) : STATUS_OK;
     }

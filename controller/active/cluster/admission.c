@@ -155,7 +155,12 @@ static bool rejects_given_up(const struct controller *c, struct session_call *ca
             : origin_given_up(origin_from_message(in->seen->origin), site->home->given_up,
                               site->home->n_given_up);
     if (given_up != NULL) {
-        session_reply_error(call, STATUS_BUSY, given_up->keeps_data ? "given-up-keep" : "given-up",
+        bool loses_nothing = given_up == site->home->given_up[0] && site->began != NULL &&
+                             site->began->loses_nothing;
+        const char *hint = !given_up->keeps_data ? "given-up"
+                           : loses_nothing       ? "given-up-keep-spare"
+                                                 : "given-up-keep";
+        session_reply_error(call, STATUS_BUSY, hint,
                             "the site has started over: broker-%u needs empty directories",
                             in->broker);
     }

@@ -297,6 +297,9 @@ static void list(struct controller *c, struct session_call *call, const Weir__De
     const char *kind = in->definition != NULL ? in->definition->kind : "";
     for (size_t i = 0; i < in->n_reports; i++) {
         const Weir__DefinitionReport *report = in->reports[i];
+        if (report->definition == HEARTBEAT_DEFINITION) {
+            site_take_heartbeat(c, bytes_of(report->body.data, report->body.len));
+        }
         if (report->definition == REST_DEFINITION) {
             site_switch_take_rest(c, bytes_of(report->body.data, report->body.len));
         } else {

@@ -22,6 +22,11 @@ uint32_t standby_live_brokers(const struct controller *c);
 /* Fills in the site and all reports. */
 void standby_describe(const struct controller *c, struct arena *arena, Weir__ArchiveStatus *out);
 
+/* ---- standby_services.c ---- */
+
+/* What runs here, and for how much there is room. Borrowed for this turn of the loop. */
+Weir__SiteServices *site_services_now(const struct controller *c);
+
 /* ---- site.c ---- */
 
 /* Judges a worker's look, which may be NULL. NULL: the cluster has no claims yet, or the arena has failed. */
@@ -59,5 +64,7 @@ void site_describe(struct controller *c, const struct session_call *call, struct
 
 /* Has the archivist delete the report of that name. */
 void standby_forget(struct controller *c, const char *name);
+/* This controller has just become active, so brokers may not have found it yet. */
+bool standby_is_new(const struct controller *c);
 /* Whether restored shards must not be placed yet, because brokers of the site are still starting over. */
 bool standby_awaits_brokers(const struct controller *c);

@@ -15,6 +15,8 @@ void archive_override_others(struct controller *c);
 
 /* A worker's struct rest_report (lib/delivery/spec/rest.h). */
 void site_switch_take_rest(struct controller *c, struct bytes body);
+/* A worker's heartbeat (lib/delivery/spec/heartbeat.h). */
+void site_take_heartbeat(struct controller *c, struct bytes body);
 
 /* The id under which health reports what came back empty. */
 #define SITE_LOSS_ID "restore"

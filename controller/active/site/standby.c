@@ -22,6 +22,7 @@ enum {
     STANDBY_PASS_MS = 1500,     /* a worker with an error leaves its turn to others for so long */
     STANDBY_BROKERS_MS = 30000, /* a restore waits at most so long for the site's brokers */
     STANDBY_HEARD_MS = 3000,
+    STANDBY_NEW_MS = 10000,
 };
 
 struct standby {
@@ -47,6 +48,11 @@ const Weir__SiteSurvey *standby_survey(const struct controller *c, uint64_t *out
 void standby_forget(struct controller *c, const char *name)
 {
     (void)snprintf(standby_of(c)->forget, SITE_NAME_BYTES, "%s", name);
+}
+
+bool standby_is_new(const struct controller *c)
+{
+    return controller_now(c) < standby_of(c)->began_ms + STANDBY_NEW_MS;
 }
 
 bool standby_awaits_brokers(const struct controller *c)
@@ -179,6 +185,15 @@ static void standby_take_survey(struct controller *c, Weir__SiteSync *in)
 {
     struct standby *s = standby_of(c);
     const Weir__SiteStart *next = watch_settings(c->watch)->site->next;
+    /* While the store fails, the standbys stay known by their last reports. */
+    if (s->survey != NULL && in->survey->error[0] != '\0' &&
+        in->survey->n_reports < s->survey->n_reports && archive_settings(c) != NULL) {
+        const Weir__SiteSurvey failed = *in->survey;
+        in->survey->reports = s->survey->reports;
+        in->survey->n_reports = s->survey->n_reports;
+        s->survey->reports = failed.reports;
+        s->survey->n_reports = failed.n_reports;
+    }
     weir__site_survey__free_unpacked(s->survey, NULL);
     s->survey = in->survey;
     in->survey = NULL;

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/date.h"
+#include "base/limits.h"
 #include "base/random.h"
 #include "base/stream_name.h"
 #include "controller/active/archive/archive.h"
@@ -9,6 +10,7 @@
 #include "controller/active/site/internal.h"
 #include "lib/archive/site_name.h"
 #include "lib/delivery/spec/target.h"
+#include "proto/schema/command_version.h"
 
 /* `command.action` stays NONE if the site already does what is asked. */
 struct site_request {
@@ -109,6 +111,8 @@ static enum status site_control_follow(struct site_request *r)
                          "this would give up the site's data: confirm with --discard");
     }
     if (fence == SITE_FENCE(REPLACED) || fence == SITE_FENCE(DRILL)) {
+        r->start.loses_nothing =
+            r->in->loses_nothing && r->settings->command_version >= COMMAND_VERSION_9;
         return site_make_home(r) == STATUS_OK ? site_ask_for(r, START_KIND(FOLLOW))
                                               : r->error.status;
     }
@@ -139,8 +143,9 @@ static enum status site_check_ready(struct site_request *r)
     }
     const Weir__SiteReport own = standby_own_report(r->c);
     const Weir__SiteSurvey *survey = standby_survey(r->c, &(uint64_t){0});
-    bool may_pass =
-        controller_clock_ms(r->c) <= own.silent_ms && (survey == NULL || survey->error[0] == '\0');
+    bool may_pass = controller_clock_ms(r->c) <= own.silent_ms &&
+                    (survey == NULL || survey->error[0] == '\0') &&
+                    (standby_live_brokers(r->c) >= REPLICAS_PER_SHARD || standby_is_new(r->c));
     return standby_own_readiness(r->c).can_take_over
                ? STATUS_OK
                : error_set(&r->error, may_pass ? STATUS_UNAVAILABLE : STATUS_IN_USE,
@@ -223,6 +228,23 @@ static enum status site_control_forget(struct site_request *r)
     return STATUS_OK;
 }
 
+static enum status site_control_dismiss(struct site_request *r)
+{
+    if (r->site->home == NULL || r->settings->command_version < COMMAND_VERSION_9) {
+        return error_set(&r->error, STATUS_INVALID, "%s",
+                         r->site->home == NULL ? "this site has never been a standby"
+                                               : "finish the upgrade first");
+    }
+    if (!r->in->accept_loss) {
+        return error_set(&r->error, STATUS_INVALID,
+                         "the directories that were set aside may have the only copy of some "
+                         "records: confirm with --accept-loss");
+    }
+    r->command.action = SITE_ACTION(TIDY);
+    r->command.aside_dismissed_ms = controller_clock_ms(r->c);
+    return STATUS_OK;
+}
+
 static enum status site_control_judge(struct site_request *r)
 {
     if (db_is_to_be_renewed(r->c->db) || standby_is_to_be_founded(r->c)) {
@@ -237,6 +259,8 @@ static enum status site_control_judge(struct site_request *r)
         return site_control_drill(r);
     case WEIR__SITE_CONTROL__ACTION__FORGET:
         return site_control_forget(r);
+    case WEIR__SITE_CONTROL__ACTION__DISMISS:
+        return site_control_dismiss(r);
     case WEIR__SITE_CONTROL__ACTION__DRILLED:
         r->command.action = SITE_ACTION(DRILLED);
         r->command.drill = r->in->drill;

@@ -30,6 +30,10 @@ Weir__SiteReport standby_own_report(const struct controller *c)
     report.role = site_shown_role(site, archive_settings(c)).reported;
     report.silent_ms = report.time_ms + (survey != NULL ? survey->pause_ms : STANDBY_FIRST_LOOK_MS);
     report.release = survey != NULL ? survey->release : report.release;
+    report.has = site_services_now(c);
+    report.needs = site->fence == SITE_FENCE(DRILL) ? site->services
+                   : survey != NULL                 ? survey->needs
+                                                    : NULL;
     if (site->fence != SITE_FENCE(STANDBY)) {
         return report;
     }
@@ -84,13 +88,16 @@ const Weir__SiteReport *standby_report(const struct controller *c, const char *n
 void standby_describe(const struct controller *c, struct arena *arena, Weir__ArchiveStatus *out)
 {
     const Weir__ClusterSettings *settings = watch_settings(c->watch);
-    const Weir__SiteSurvey *survey = standby_survey(c, &(uint64_t){0});
+    uint64_t survey_ms = 0;
+    const Weir__SiteSurvey *survey = standby_survey(c, &survey_ms);
     size_t count = survey != NULL ? survey->n_reports : 0;
     Weir__SiteReport *reports = arena_take(arena, (count + 1) * sizeof(*reports));
     out->reports = arena_take(arena, (count + 1) * sizeof(Weir__SiteReport *));
     out->site = settings->site;
     out->settings = settings->archive;
     out->time_ms = controller_clock_ms(c);
+    out->reports_are_old =
+        survey != NULL && (survey->error[0] != '\0' || out->time_ms > survey_ms + survey->pause_ms);
     if (arena->failed) {
         return;
     }
@@ -100,6 +107,9 @@ void standby_describe(const struct controller *c, struct arena *arena, Weir__Arc
     }
     for (size_t i = 0; i < count; i++) {
         reports[i] = *survey->reports[i];
+        if (!site_is_secondary(settings) && settings->site != NULL) {
+            reports[i].needs = settings->site->services; /* it may have seen only an older state */
+        }
         if (!site_is_standby(settings) && c->options.spec != NULL &&
             reports[i].release[0] != '\0' &&
             strverscmp(reports[i].release, c->options.spec->version) < 0) {
@@ -122,9 +132,10 @@ enum standby_gauge { GAUGE_SILENT, GAUGE_BEHIND, GAUGE_UNFIT, STANDBY_GAUGES };
 static bool standby_gauge(const Weir__SiteReport *report, unsigned troubles,
                           enum standby_gauge gauge)
 {
-    return gauge == GAUGE_SILENT   ? (troubles & STANDBY_SILENT) != 0
-           : gauge == GAUGE_BEHIND ? report->is_behind && (troubles & STANDBY_OUTDATED) == 0
-                                   : (troubles & (STANDBY_OBSTACLE | STANDBY_TOO_OLD)) != 0;
+    return gauge == GAUGE_SILENT ? (troubles & STANDBY_SILENT) != 0
+           : gauge == GAUGE_BEHIND
+               ? report->is_behind && (troubles & STANDBY_OUTDATED) == 0
+               : (troubles & (STANDBY_OBSTACLE | STANDBY_TOO_OLD | STANDBY_SERVES_LESS)) != 0;
 }
 
 void standby_metrics(const struct controller *c, struct metrics *m)
@@ -134,7 +145,8 @@ void standby_metrics(const struct controller *c, struct metrics *m)
     } families[STANDBY_GAUGES] = {
         {"weir_standby_silent", "1: that standby has stopped looking at the store."},
         {"weir_standby_behind", "1: that standby finds nothing recent in the archive."},
-        {"weir_standby_unfit", "1: that standby could not take over, or its release is too old."},
+        {"weir_standby_unfit",
+         "1: that standby could not take over, would serve less, or is of too old a release."},
     };
     AUTO(arena_release) struct arena arena = {0};
     Weir__ArchiveStatus status = WEIR__ARCHIVE_STATUS__INIT;

@@ -53,6 +53,7 @@ void site_start_over(struct db *db, Weir__ClusterSettings *settings)
         weir__site__init(settings->site);
         settings->site->home = old.home;
         settings->site->began = old.began;
+        settings->site->services = old.services;
         settings->site->arrival = saved;
         site_store_role(settings->site, role);
         settings->site->next = old.next; /* of a restored state, until site_arrive() */
@@ -194,7 +195,8 @@ void command_site(struct db *db, const Weir__Command *command, struct db_result 
         result->status = STATUS_NO_MEMORY;
         return;
     }
-    if (in->action >= SITE_ACTION(FOLLOW) && in->action <= SITE_ACTION(CLEANED)) {
+    if ((in->action >= SITE_ACTION(FOLLOW) && in->action <= SITE_ACTION(CLEANED)) ||
+        in->action == SITE_ACTION(SERVE) || in->action == SITE_ACTION(TIDY)) {
         site_start_command(db, in, settings);
         return;
     }

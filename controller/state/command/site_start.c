@@ -236,6 +236,20 @@ static bool site_note_drill(struct site_change *x, const Weir__SiteDrill *drill)
     return true;
 }
 
+static bool site_tidy(struct site_change *x, const Weir__CmdSite *in)
+{
+    if (x->site.home == NULL) {
+        return false;
+    }
+    x->site.aside_expired_ms = max_u64(x->site.aside_expired_ms, in->aside_expired_ms);
+    x->site.aside_dismissed_ms = max_u64(x->site.aside_dismissed_ms, in->aside_dismissed_ms);
+    if (in->aside_dismissed_ms != 0) {
+        db_event(x->db, DB_TOPIC_SETTING, "",
+                 "the lost records in the directories that were set aside are dismissed");
+    }
+    return true;
+}
+
 static bool site_change_apply(struct site_change *x, const Weir__CmdSite *in)
 {
     const Weir__SiteStart *start = in->start;
@@ -256,6 +270,11 @@ static bool site_change_apply(struct site_change *x, const Weir__CmdSite *in)
     case WEIR__CMD_SITE__ACTION__CLEANED:
         x->home.drill_line = x->home.drill_line == in->line ? 0 : x->home.drill_line;
         return x->site.home != NULL;
+    case WEIR__CMD_SITE__ACTION__SERVE:
+        x->site.services = in->services;
+        return x->site.line != 0 && x->site.fence == SITE_FENCE(OPEN);
+    case WEIR__CMD_SITE__ACTION__TIDY:
+        return site_tidy(x, in);
     case WEIR__CMD_SITE__ACTION__ENDS:
         if (!x->site.lacks_ends || in->claim == NULL || in->claim->line != x->site.replaced_by) {
             return false;

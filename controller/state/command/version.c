@@ -46,6 +46,13 @@ static const struct since {
     {&weir__archive_settings__descriptor, 3402 /* recovery_ca_id */, 9},
     {&weir__archive_settings__descriptor, 3403 /* drops_recovery_ca */, 9},
     {&weir__rights_row__descriptor, 2750 /* revocation */, 9},
+    {&weir__cmd_site__descriptor, 3300 /* services */, 9},
+    {&weir__cmd_site__descriptor, 3301 /* aside_expired_ms */, 9},
+    {&weir__cmd_site__descriptor, 3302 /* aside_dismissed_ms */, 9},
+    {&weir__site__descriptor, 3300 /* services */, 9},
+    {&weir__site__descriptor, 3301 /* aside_expired_ms */, 9},
+    {&weir__site__descriptor, 3302 /* aside_dismissed_ms */, 9},
+    {&weir__site_start__descriptor, 3300 /* loses_nothing */, 9},
     {&weir__stream_attributes__descriptor, 2800 /* hides_sizes */, 9},
 };
 

@@ -1,6 +1,7 @@
 #include "lib/archive/ready.h"
 
 #include "proto/schema/site_rules.h"
+#include "proto/schema/site_services.h"
 #include "tests/support/test.h"
 
 /* A primary, and the report of a standby that is ready. */
@@ -72,4 +73,38 @@ TEST(a_primary_without_an_archivist_neither_trusts_nor_blames_its_standby)
     worker.error = error;
     s.status.time_ms++;
     assert_int_equal(standby_readiness(&s.status, &s.report).troubles, STANDBY_UNREAD);
+}
+
+TEST(a_standby_that_would_serve_less_can_only_take_over)
+{
+    struct scene s;
+    char text[STANDBY_LACKS_BYTES];
+    Weir__SiteServices needs = WEIR__SITE_SERVICES__INIT;
+    needs.of_some = SERVICE_KAFKA | SERVICE_ANALYST;
+    needs.of_all = SERVICE_KAFKA;
+    Weir__SiteServices has = needs;
+    begin(&s);
+    s.report.needs = &needs;
+    s.report.has = &has;
+    expect(&s, STANDBY_NO_ROOM, true);
+    has.bytes = 1;
+    expect(&s, 0, true);
+    has.of_all = 0;
+    expect(&s, STANDBY_LACKS, true);
+    has.of_some = SERVICE_DELIVERY;
+    standby_lacks_text(&s.report, text);
+    assert_string_equal(text, "it lacks Kafka's protocol (kafka-listen-port), a weir-analyst");
+}
+
+TEST(the_loss_grows_with_the_age_of_the_report_or_the_lag_of_the_archive)
+{
+    struct scene s;
+    begin(&s);
+    s.report.behind_ms = 20;
+    s.report.time_ms = 900;
+    s.status.lag_ms = 50;
+    assert_int_equal(standby_judge(&s.status, &s.report, true).loss_ms, 50);
+    assert_int_equal(standby_judge(&s.status, &s.report, false).loss_ms, 120);
+    s.status.reports_are_old = true;
+    expect(&s, STANDBY_UNREAD, false);
 }

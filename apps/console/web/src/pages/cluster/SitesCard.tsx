@@ -28,10 +28,13 @@ function LastDrill({ site: { drill } }: { site: Standby }) {
   );
 }
 
-const SITE_COLUMNS: Column<Standby>[] = [
+const siteColumns = (rest: string): Column<Standby>[] => [
   { title: "Site", width: 160, cell: (site) => `${site.name}${site.is_this_site ? " (this one)" : ""}` },
   { title: "Role", cell: (site) => <Readiness site={site} /> },
-  { title: "A takeover would lose", cell: (site) => (isKnown(site.behind_ms) ? lossText(site.behind_ms) : null) },
+  {
+    title: "A takeover would lose",
+    cell: (site) => (isKnown(site.behind_ms) ? `${lossText(site.behind_ms)}${rest}` : null),
+  },
   { title: "Seen", width: 120, minor: true, cell: (site) => <Ago ms={site.seen_ms} /> },
   { title: "Release", width: 100, minor: true, cell: (site) => site.release },
   { title: "Last drill", cell: (site) => <LastDrill site={site} /> },
@@ -49,7 +52,7 @@ export function SitesCard() {
     >
       <Table
         label="Standbys"
-        columns={SITE_COLUMNS}
+        columns={siteColumns(archive.unprotected ? `, and ${archive.unprotected}` : "")}
         rows={archive.standbys}
         id={(site) => `${site.name} ${site.is_this_site}`}
         empty={<Empty title="No standby follows the archive." />}
