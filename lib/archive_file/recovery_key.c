@@ -169,6 +169,14 @@ static bool run_cipher(bool seals, uint8_t key[SHA256_BYTES], struct bytes in, u
     return is_done;
 }
 
+void recovery_keys_purpose(const char *cluster, struct bytes ca_box,
+                           char out[RECOVERY_PURPOSE_BYTES])
+{
+    uint8_t digest[SHA256_BYTES];
+    sha256_mac(bytes_of_string(cluster), &ca_box, ca_box.size > 0 ? 1 : 0, digest);
+    hex_write(digest, sizeof(digest), out);
+}
+
 bool recovery_seal(const struct recovery_key *key, const char *purpose, struct bytes plain,
                    struct buf *out)
 {

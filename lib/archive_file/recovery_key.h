@@ -15,14 +15,17 @@
 
 /* Beside the lines. Its objects are TIME-KEY-DIGEST, where KEY is recovery_key_id(). */
 #define RECOVERY_FOLDER "recovery/"
-/* What the CA's box is bound to. That of the cluster keys is bound to the cluster's UUID. */
+/* What the CA's box is bound to. That of the cluster keys has recovery_keys_purpose(). */
 #define RECOVERY_FOR_CA "ca"
+/* The cluster keys are lines of 64 digits. A mark follows them, which ends in this instead (A103). */
+#define RECOVERY_MARK_END '#'
 
 enum {
     RECOVERY_KEY_BYTES = 32,
     RECOVERY_PUBLIC_BYTES = sizeof(RECOVERY_PUBLIC_PREFIX) + 2 * RECOVERY_KEY_BYTES + 8,
     RECOVERY_ID_BYTES = 17,
     RECOVERY_FILE_BYTES = 1024,
+    RECOVERY_PURPOSE_BYTES = 2 * SHA256_BYTES + 1,
     RECOVERY_CA_BYTES_MAX = 32 * 1024, /* of its box */
 };
 
@@ -46,9 +49,13 @@ NODISCARD enum status recovery_key_load(const char *given, struct recovery_key *
 /* False: it is no public half, or mistyped. */
 NODISCARD bool recovery_public_read(struct bytes text, struct recovery_key *out);
 void recovery_public_write(const struct recovery_key *key, char out[RECOVERY_PUBLIC_BYTES]);
-/* Names the key in the store, which must not learn its public half. */
+/* Names the key in the store. */
 void recovery_key_id(const struct recovery_key *key, char out[RECOVERY_ID_BYTES]);
 
+/* Binds the cluster keys to the cluster's UUID and to the CA's box, which may be empty. So nobody can
+ * put another CA beside keys that they do not know. */
+void recovery_keys_purpose(const char *cluster, struct bytes ca_box,
+                           char out[RECOVERY_PURPOSE_BYTES]);
 /* Appends a box. False: memory ran out, or the public half is one of X25519's weak ones. */
 NODISCARD bool recovery_seal(const struct recovery_key *key, const char *purpose,
                              struct bytes plain, struct buf *out);

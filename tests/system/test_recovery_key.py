@@ -149,6 +149,29 @@ def test_mistakes_are_refused_and_a_lost_object_returns(bin_dir, tmp_path):
         assert "archive_has_former_ca" not in me.sites.findings(cluster)
 
 
+def test_keys_that_another_cluster_has_put_into_the_store_are_not_taken(bin_dir, tmp_path):
+    me = Operator(bin_dir, tmp_path)
+    with Cluster(bin_dir, **SMALL) as cluster:
+        me.archive(cluster)
+    own, = me.sites.store.glob("*/recovery/[0-9]*")
+    me.fetch("first.key", "before")
+    me.run("weirctl certificates 10.0.0.1 --out other")
+    shutil.copy(tmp_path / "before" / "cluster", tmp_path / "other" / "authority")
+    (tmp_path / "elsewhere").mkdir()
+    with Restored(bin_dir, tmp_path / "other" / "authority") as other:  # the same UUID, with its own CA and cluster key
+        me.run(f"weirctl delivery target create store --folder {tmp_path}/elsewhere", other)
+        me.run("weirctl archive set --target store --lag 1s --recovery-key first.key", other)
+        me.sites.wait_saved(other)
+    foreign, = tmp_path.glob("elsewhere/*/recovery/[0-9]*")
+    added = pathlib.Path(shutil.copy(foreign, own.parent))
+    assert f"{added.name} and {own.name} share no cluster key" in me.fetch("first.key", fails=True)
+    me.fetch(f"first.key --object {own.name}", "before")  # it would refuse to replace a file that differs
+
+    keys_end = 3 + own.read_bytes()[1] % 128 + own.read_bytes()[2] * 128  # of the first field
+    added.write_bytes(own.read_bytes()[:keys_end] + foreign.read_bytes()[keys_end:])  # our keys, and their CA
+    assert f"{added.name} is damaged" in me.fetch("first.key", "before")
+
+
 def test_an_archive_of_the_last_release_is_reported_until_it_has_a_key(bin_dir, tmp_path):
     me = Operator(bin_dir, tmp_path)
     me.run("weirctl archive key create first.key")

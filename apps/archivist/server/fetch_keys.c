@@ -15,6 +15,8 @@ static const struct config_key keys_options[] = {
     FETCH_STORE_KEYS,
     FETCH_KEY("recovery-key", CONFIG_STRING, recovery_key, "",
               "the file of weirctl archive key create; -: standard input"),
+    FETCH_KEY("object", CONFIG_STRING, object, "",
+              "the object in recovery/ to trust, if some share no cluster key"),
     FETCH_KEY("out", CONFIG_STRING, out, "weir-cluster/authority", "the directory to write"),
 };
 
@@ -40,6 +42,12 @@ struct stored_names {
     size_t count, capacity;
 };
 
+/* What an object holds; nothing if it is damaged. */
+struct opened_copy {
+    struct buf cluster_keys, ca;
+    bool is_whole, is_trusted;
+};
+
 struct key_search {
     const struct fetch_options *options;
     struct archive_location location;
@@ -47,9 +55,11 @@ struct key_search {
     struct objects *objects;
     struct recovery_key key;
     struct stored_names copies; /* of `cluster`, under our key, the newest first */
+    struct opened_copy *opened; /* one for each of them */
     char cluster[CLUSTER_ID_TEXT_BYTES];
     char other_id[RECOVERY_ID_BYTES]; /* of the key of the newest object there, if it is not ours */
-    struct buf cluster_keys, ca;      /* C strings; `ca` has two: the certificate and the key */
+    struct buf cluster_keys;          /* a C string */
+    struct bytes ca;                  /* two, of `opened`: the certificate and the key */
     struct error error;
 };
 
@@ -151,26 +161,29 @@ static enum status find_copies(struct key_search *s)
 
 /* ---- opening them ---- */
 
+static bool has_cluster_key(const struct buf *lines, const uint8_t *line)
+{
+    return lines->size > 0 && memmem(lines->data, lines->size, line, KEY_LINE_BYTES) != NULL;
+}
+
 /* Old states need the keys that the operator has removed since. */
 static enum status add_cluster_keys(struct key_search *s, struct bytes lines)
 {
-    struct buf *all = &s->cluster_keys;
     enum status status = STATUS_OK;
     for (size_t at = 0; at + KEY_LINE_BYTES <= lines.size && status == STATUS_OK;
          at += KEY_LINE_BYTES) {
-        if (all->size == 0 ||
-            memmem(all->data, all->size, lines.data + at, KEY_LINE_BYTES) == NULL) {
-            status = buf_append(all, lines.data + at, KEY_LINE_BYTES);
+        if (lines.data[at + KEY_LINE_BYTES - 1] != RECOVERY_MARK_END &&
+            !has_cluster_key(&s->cluster_keys, lines.data + at)) {
+            status = buf_append(&s->cluster_keys, lines.data + at, KEY_LINE_BYTES);
         }
     }
     return status == STATUS_OK ? status : error_set(&s->error, status, "out of memory");
 }
 
-static enum status open_copy(struct key_search *s, const char *name, bool wants_ca)
+static enum status open_copy(struct key_search *s, const char *name, struct opened_copy *out)
 {
     const struct object object = {.bucket = s->location.bucket, .key = bytes_of_string(name)};
     AUTO(buf_release) struct buf body = {0};
-    AUTO(recovery_plain_release) struct buf lines = {0};
     enum status status =
         objects_get_range(s->objects, &s->target, &object,
                           (struct objects_range){0, TEXT_FILE_BYTES_MAX}, &body, &s->error);
@@ -181,32 +194,112 @@ static enum status open_copy(struct key_search *s, const char *name, bool wants_
     if (boxes == NULL) {
         return error_set(&s->error, STATUS_CORRUPT, "it is damaged");
     }
-    status = recovery_open(&s->key, s->cluster,
-                           bytes_of(boxes->cluster_keys.data, boxes->cluster_keys.len), &lines,
-                           &s->error);
-    if (status == STATUS_OK && wants_ca && boxes->ca.len > 0) {
-        status = recovery_open(&s->key, RECOVERY_FOR_CA, bytes_of(boxes->ca.data, boxes->ca.len),
-                               &s->ca, &s->error);
+    const struct bytes ca = bytes_of(boxes->ca.data, boxes->ca.len);
+    char purpose[RECOVERY_PURPOSE_BYTES];
+    recovery_keys_purpose(s->cluster, ca, purpose);
+    status =
+        recovery_open(&s->key, purpose, bytes_of(boxes->cluster_keys.data, boxes->cluster_keys.len),
+                      &out->cluster_keys, &s->error);
+    if (status == STATUS_OK && ca.size > 0) {
+        status = recovery_open(&s->key, RECOVERY_FOR_CA, ca, &out->ca, &s->error);
     }
     weir__recovery_keys__free_unpacked(boxes, NULL);
-    return status == STATUS_OK ? add_cluster_keys(s, buf_bytes(&lines)) : status;
+    out->is_whole = status == STATUS_OK;
+    return status;
 }
 
 static enum status open_copies(struct key_search *s)
 {
-    size_t opened = 0;
+    s->opened = calloc(s->copies.count + 1, sizeof(*s->opened));
+    if (s->opened == NULL) {
+        return error_set(&s->error, STATUS_NO_MEMORY, "out of memory");
+    }
     for (size_t i = 0; i < s->copies.count; i++) {
-        enum status status = open_copy(s, s->copies.items[i].text, opened == 0);
-        if (status != STATUS_OK && status != STATUS_CORRUPT) {
-            return status;
-        }
+        enum status status = open_copy(s, s->copies.items[i].text, &s->opened[i]);
         if (status == STATUS_CORRUPT) {
             (void)fprintf(stderr, "warning: %s is damaged\n", s->copies.items[i].text);
+        } else if (status != STATUS_OK) {
+            return status;
         }
-        opened += status == STATUS_OK;
     }
-    if (opened == 0) {
-        return error_set(&s->error, STATUS_CORRUPT, "the store has no whole copy of the keys");
+    return STATUS_OK;
+}
+
+/* ---- which of them are the cluster's own (A103) ---- */
+
+static const char *copy_name(const struct key_search *s, size_t i)
+{
+    return strrchr(s->copies.items[i].text, '/') + 1;
+}
+
+static bool has_keys(const struct opened_copy *copy)
+{
+    return copy->is_whole && copy->cluster_keys.size > 0;
+}
+
+static bool share_a_key(const struct opened_copy *a, const struct opened_copy *b)
+{
+    bool share = false;
+    for (size_t at = 0; at + KEY_LINE_BYTES <= a->cluster_keys.size; at += KEY_LINE_BYTES) {
+        share |= has_cluster_key(&b->cluster_keys, a->cluster_keys.data + at);
+    }
+    return share;
+}
+
+/* A mark counts as a key. Objects with the keys A, B and A, and B each lead to the others. */
+static void spread_trust(struct key_search *s, size_t first)
+{
+    s->opened[first].is_trusted = true;
+    for (bool has_grown = true; has_grown;) {
+        has_grown = false;
+        for (size_t i = 0; i < s->copies.count; i++) {
+            struct opened_copy *copy = &s->opened[i];
+            for (size_t k = 0; k < s->copies.count && has_keys(copy) && !copy->is_trusted; k++) {
+                copy->is_trusted = s->opened[k].is_trusted && share_a_key(copy, &s->opened[k]);
+                has_grown |= copy->is_trusted;
+            }
+        }
+    }
+}
+
+/* Begins at --object, or at the newest one. Objects without a cluster key count only if none has one. */
+static enum status trust_copies(struct key_search *s)
+{
+    const char *named = s->options->object;
+    size_t first = SIZE_MAX;
+    for (size_t i = 0; i < s->copies.count; i++) {
+        if (s->opened[i].is_whole && (named[0] == '\0' || strcmp(named, copy_name(s, i)) == 0) &&
+            (first == SIZE_MAX || (has_keys(&s->opened[i]) && !has_keys(&s->opened[first])))) {
+            first = i;
+        }
+    }
+    if (first == SIZE_MAX) {
+        return error_set(&s->error, STATUS_CORRUPT, "the store has no whole copy of the keys%s",
+                         named[0] != '\0' ? " with the name in --object" : "");
+    }
+    spread_trust(s, first);
+    for (size_t i = 0; i < s->copies.count && named[0] == '\0'; i++) {
+        if (has_keys(&s->opened[i]) && !s->opened[i].is_trusted) {
+            return error_set(&s->error, STATUS_DENIED,
+                             "%s and %s share no cluster key, so one may be forged. Find out who "
+                             "wrote them, and add --object with the cluster's own",
+                             copy_name(s, first), copy_name(s, i));
+        }
+    }
+    return STATUS_OK;
+}
+
+static enum status join_copies(struct key_search *s)
+{
+    bool is_newest = true;
+    for (size_t i = 0; i < s->copies.count; i++) {
+        if (s->opened[i].is_trusted) {
+            s->ca = is_newest ? buf_bytes(&s->opened[i].ca) : s->ca;
+            is_newest = false;
+            if (add_cluster_keys(s, buf_bytes(&s->opened[i].cluster_keys)) != STATUS_OK) {
+                return s->error.status;
+            }
+        }
     }
     if (s->other_id[0] != '\0') {
         (void)fprintf(stderr,
@@ -302,11 +395,17 @@ int fetch_keys_main(int argc, char **argv)
     }
     status = status == STATUS_OK ? find_copies(&s) : status;
     status = status == STATUS_OK ? open_copies(&s) : status;
+    status = status == STATUS_OK ? trust_copies(&s) : status;
+    status = status == STATUS_OK ? join_copies(&s) : status;
     status = status == STATUS_OK ? hand_out(&s) : status;
     objects_free(s.objects);
     recovery_key_wipe(&s.key);
     recovery_plain_release(&s.cluster_keys);
-    recovery_plain_release(&s.ca);
+    for (size_t i = 0; s.opened != NULL && i < s.copies.count; i++) {
+        recovery_plain_release(&s.opened[i].cluster_keys);
+        recovery_plain_release(&s.opened[i].ca);
+    }
+    free(s.opened);
     stored_names_release(&s.copies);
     if (status != STATUS_OK) {
         (void)fprintf(stderr, "%s: %s\n", keys_spec.program, s.error.text);

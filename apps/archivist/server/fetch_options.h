@@ -11,7 +11,7 @@
 struct fetch_options {
     char *credentials_file, *target, *proxy, *proxy_hosts, *recovery_key;
     char *s3, *region, *ca_file, *folder, *bucket, *prefix, *cluster, *line, *state, *out;
-    char *cluster_key_file;
+    char *cluster_key_file, *object;
     bool allow_clear, path_style, list, dry_run, json;
 };
 

@@ -50,17 +50,37 @@ enum status archive_recovery_key_check(const struct controller *c, const Weir__A
                            "that is not the public half of a recovery key, or its CA is too large");
 }
 
+/* A103: it stays the same when the cluster key is rotated, however quickly. */
+static bool add_mark(const struct controller *c, struct buf *lines)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    const Weir__ArchiveKeys *all = archive_keys_tell(c, &arena);
+    if (arena.failed || all->n_keys == 0) {
+        return !arena.failed;
+    }
+    const Weir__ArchiveKey *oldest = all->keys[all->n_keys > all->derived ? all->derived : 0];
+    const struct bytes purpose = bytes_of_string(RECOVERY_FOLDER);
+    uint8_t digest[SHA256_BYTES];
+    char line[2 * SHA256_BYTES + 1];
+    sha256_mac(bytes_of(oldest->value.data, oldest->value.len), &purpose, 1, digest);
+    hex_write(digest, sizeof(digest), line);
+    line[sizeof(line) - 1] = RECOVERY_MARK_END;
+    return buf_append(lines, line, sizeof(line)) == STATUS_OK;
+}
+
 static bool make_object(const struct controller *c, struct buf *out)
 {
     const Weir__ArchiveSettings *archive = archive_settings(c);
     AUTO(recovery_plain_release) struct buf keys = {0};
     AUTO(buf_release) struct buf box = {0};
     struct recovery_key key;
-    char cluster[UUID_TEXT_BYTES];
+    char cluster[UUID_TEXT_BYTES], purpose[RECOVERY_PURPOSE_BYTES];
     uuid_write(db_meta(c->db)->cluster, cluster);
+    recovery_keys_purpose(cluster, bytes_of(archive->recovery_ca.data, archive->recovery_ca.len),
+                          purpose);
     if (!recovery_public_read(bytes_of_string(archive->recovery_key), &key) ||
         (c->options.secrets != NULL && secret_ring_write(c->options.secrets, &keys) != STATUS_OK) ||
-        !recovery_seal(&key, cluster, buf_bytes(&keys), &box)) {
+        !add_mark(c, &keys) || !recovery_seal(&key, purpose, buf_bytes(&keys), &box)) {
         return false;
     }
     Weir__RecoveryKeys object = WEIR__RECOVERY_KEYS__INIT;
