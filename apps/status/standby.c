@@ -181,7 +181,10 @@ static void judge_standby(struct judge *judge, const Weir__ArchiveStatus *status
         judge_add(
             judge, ABOUT(CODE(standby_behind), "cluster", "", SITE_STATUS_COMMAND), severity,
             "check the primary and its archive; if the primary is lost: weirctl site takeover at the standby",
-            "the standby %s finds nothing newer than %s ago in the archive", name, text);
+            "the standby %s finds %s%s%s in the archive", name,
+            readiness.lacks_upload ? "some shard's first upload unfinished"
+                                   : "nothing complete that is newer than ",
+            readiness.lacks_upload ? "" : text, readiness.lacks_upload ? "" : " ago");
     }
     if (report->drill != NULL && report->drill->failure[0] != '\0') {
         judge_add(judge, ABOUT(CODE(standby_drill_failed), "cluster", "", SITE_STATUS_COMMAND),

@@ -83,6 +83,7 @@ struct readiness standby_judge(const Weir__ArchiveStatus *status, const Weir__Si
                       !site_is_unconfirmed(status->site, status->settings);
     uint64_t age_ms = status->time_ms - min_u64(status->time_ms, report->time_ms);
     struct readiness r = {.why = "", .loss_ms = report->behind_ms + age_ms};
+    r.lacks_upload = report->line != 0 && report->behind_ms >= report->time_ms;
     if (report->role != SITE_ROLE(PRIMARY) && is_primary &&
         (!reads_store || status->reports_are_old)) {
         readiness_add(

@@ -25,6 +25,7 @@ struct readiness {
     bool can_take_over; /* or run a drill. These need less, since the primary may be lost */
     const char *why;    /* the first trouble, or ""; static, or borrowed from the report */
     uint64_t loss_ms;   /* the most that a takeover would lose now, if the report has a line */
+    bool lacks_upload; /* the store has never had all shards up to one time, so that says nothing */
 };
 
 /* `status` is what the asking site knows: its time_ms, site, settings, lag_ms and reports_are_old.

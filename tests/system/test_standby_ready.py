@@ -1,6 +1,8 @@
 """What "ready" compares, the directories that were set aside, and what two idle sites cost."""
 import collections
 import glob
+import os
+import pathlib
 import time
 import urllib.parse
 
@@ -55,6 +57,19 @@ def test_a_standby_that_would_serve_less_is_not_ready_but_can_take_over(bin_dir)
         assert "has failed: it lacks Kafka's protocol (kafka-listen-port), a weir-analyst" in sites.ctl(b, "site drill", check=False).stderr
         assert "serves less" in sites.ctl(b, TAKEOVER).stderr
         assert b.run("weir", "get", "orders", check=False).stdout.split() == ["one"]
+
+
+def test_a_shard_that_cannot_be_uploaded_counts_for_the_loss(bin_dir):
+    with two_sites(bin_dir) as sites:
+        a, b = sites.a, sites.b
+        a.create("orders", 1)
+        line, = pathlib.Path(sites.store).glob(f"*/*/{sites.status(a)['line']}")
+        (obstacle := line / str(a.json("weirctl", "stream", "describe", "orders")["id"])).touch()  # so its pieces cannot be written
+        a.run("weir", "put", "orders", stdin="".join(f"{os.urandom(500).hex()}\n" for _ in range(14000)))
+        sites.wait(a, "cuts go on without it", lambda: sites.objects(r"/cuts/.*\.ahead"))
+        sites.wait(b, "the standby counts it", lambda: sites.status(b)["standby"]["behind_ms"] > 25000)
+        obstacle.unlink()
+        sites.wait(b, "it has caught up", lambda: sites.status(b)["standby"]["behind_ms"] < 15000)
 
 
 def test_directories_that_were_set_aside_expire_unless_they_have_lost_records(bin_dir):

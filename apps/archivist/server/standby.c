@@ -10,7 +10,6 @@
 
 #include "base/cleanup.h"
 #include "base/clock.h"
-#include "base/hash.h"
 #include "base/minmax.h"
 #include "base/sha256.h"
 #include "base/trace.h"
@@ -121,9 +120,10 @@ static void standby_send_survey(struct standby *s)
     survey->primary_target = admin_text(primary != NULL ? primary->target : "");
     if (primary != NULL) {
         survey->lag_ms = primary->lag_ms;
-        survey->safe_ms =
+        survey->newest_ms =
             max_u64(archive_name_time(primary->cut.text), archive_name_time(primary->state.text));
-        survey->oldest_ms = standby_oldest_ms(&s->lines, survey->safe_ms);
+        survey->oldest_ms = standby_oldest_ms(&s->lines, survey->newest_ms);
+        survey->safe_ms = primary->whole_ms;
         survey->primary_commands = primary->commands;
         survey->keep_ms = primary->keep_ms;
         s->needs = primary->services;
@@ -343,7 +343,7 @@ static enum status standby_claim(struct standby *s, struct error *error)
     }
     const Weir__ArchiveSettings archive = {.longest_lag_ms = standby_lag_ms(s)};
     bool is_silent = s->lines.primary != NULL &&
-                     s->reply->time_ms > s->survey.safe_ms + archive_watch_ms(&archive);
+                     s->reply->time_ms > s->survey.newest_ms + archive_watch_ms(&archive);
     return is_silent ||
                    clock_steady_ms() >= s->claimed_ms + STANDBY_CLAIM_WAIT_LAGS * standby_lag_ms(s)
                ? STATUS_OK
@@ -427,22 +427,6 @@ static bool standby_has_twin(struct standby *s, const Weir__SiteReport *own)
         s->twin_ms = clock_steady_ms() + 3 * standby_look_pause_ms(s);
     }
     return clock_steady_ms() < s->twin_ms;
-}
-
-/* Of all but the figures that change with each look. Room counts only by whether it is enough. */
-static uint64_t standby_gist(Weir__SiteReport report)
-{
-    uint8_t packed[STANDBY_REPORT_BYTES_MAX];
-    Weir__SiteServices has = WEIR__SITE_SERVICES__INIT;
-    if (report.has != NULL) {
-        has = *report.has;
-        has.bytes = report.needs != NULL && has.bytes > report.needs->bytes;
-        report.has = &has;
-    }
-    report.time_ms = report.silent_ms = report.behind_ms = report.proven_ms = 0;
-    return weir__site_report__get_packed_size(&report) > sizeof(packed)
-               ? 0
-               : hash_name(bytes_of(packed, weir__site_report__pack(&report, packed)));
 }
 
 /* Nothing is written to a place without the cluster's states, which may be the wrong one. */

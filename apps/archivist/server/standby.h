@@ -14,6 +14,7 @@ enum { STANDBY_REPORT_BYTES_MAX = 4096 };
 struct standby_line {
     uint64_t line;
     struct archive_name state, cut; /* the newest that were listed */
+    uint64_t whole_ms;              /* the newest time of those that left no shard out; 0: none */
     bool is_read;                   /* the rest is of that state, or of an earlier one */
     bool is_primary;                /* it is or was one: no drill, and no unconfirmed restore */
     struct claim rank;
@@ -68,6 +69,9 @@ NODISCARD enum status standby_read_reports(struct lane *lane, struct standby_nam
 /* NULL in *out: that site has no report, or none that can be understood. */
 NODISCARD enum status standby_read_report(struct lane *lane, const char *site, struct arena *arena,
                                           Weir__SiteReport **out, struct error *error);
+
+/* Of all but the figures that change with each look. Room counts only by whether it is enough. */
+uint64_t standby_gist(Weir__SiteReport report);
 
 /* A78: names the last switch that a primary has begun. It only makes standbys look more often. */
 struct standby_hint {

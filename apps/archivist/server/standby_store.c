@@ -10,6 +10,7 @@
 #include "base/array.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
+#include "base/hash.h"
 #include "base/minmax.h"
 #include "client/admin/admin.h"
 #include "lib/archive/site_name.h"
@@ -132,11 +133,19 @@ enum status standby_delete_line(struct lane *lane, uint64_t line, struct error *
 
 /* ---- lines ---- */
 
+static void standby_note_whole(struct standby_line *line, const char *name)
+{
+    if (strstr(name, ARCHIVE_STATE_AHEAD) == NULL) {
+        line->whole_ms = max_u64(line->whole_ms, archive_name_time(name));
+    }
+}
+
 static enum status standby_note_state(void *context, const char *name)
 {
     struct standby_line *line = context;
     struct archive_name *newest = &line->state;
     line->first_ms = line->first_ms != 0 ? line->first_ms : archive_name_time(name);
+    standby_note_whole(line, name);
     if (archive_name_time(name) != 0 && archive_state_is_newer(name, newest->text)) {
         (void)snprintf(newest->text, sizeof(newest->text), "%s", name);
     }
@@ -145,7 +154,9 @@ static enum status standby_note_state(void *context, const char *name)
 
 static enum status standby_note_cut(void *context, const char *name)
 {
-    struct archive_name *newest = context;
+    struct standby_line *line = context;
+    struct archive_name *newest = &line->cut;
+    standby_note_whole(line, name);
     if (archive_name_time(name) > archive_name_time(newest->text)) {
         (void)snprintf(newest->text, sizeof(newest->text), "%s", name);
     }
@@ -176,7 +187,7 @@ enum status standby_follow_line(struct lane *lane, struct standby_line *line, st
         (struct standby_listing){.prefix = archive_line_prefix(line->line, "cuts", "").text,
                                  .after = archive_line_prefix(line->line, "cuts", time).text,
                                  .visit = standby_note_cut,
-                                 .context = &line->cut},
+                                 .context = line},
         error);
     if (status == STATUS_OK &&
         (archive_name_time(line->cut.text) == cut_ms ||
@@ -513,6 +524,21 @@ enum status standby_read_reports(struct lane *lane, struct standby_names *names,
         out->n_reports += out->reports[out->n_reports] != NULL;
     }
     return status;
+}
+
+uint64_t standby_gist(Weir__SiteReport report)
+{
+    uint8_t packed[STANDBY_REPORT_BYTES_MAX];
+    Weir__SiteServices has = WEIR__SITE_SERVICES__INIT;
+    if (report.has != NULL) {
+        has = *report.has;
+        has.bytes = report.needs != NULL && has.bytes > report.needs->bytes;
+        report.has = &has;
+    }
+    report.time_ms = report.silent_ms = report.behind_ms = report.proven_ms = 0;
+    return weir__site_report__get_packed_size(&report) > sizeof(packed)
+               ? 0
+               : hash_name(bytes_of(packed, weir__site_report__pack(&report, packed)));
 }
 
 /* ---- the hint ---- */

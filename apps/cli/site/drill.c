@@ -8,8 +8,8 @@
 #include <weir/queue_admin.h>
 #include <weir/reader.h>
 
-#include "apps/cli/common/values.h"
 #include "apps/cli/cluster/processes.h"
+#include "apps/cli/common/values.h"
 #include "apps/cli/site/site.h"
 #include "apps/status/aws_ports.h"
 #include "base/cleanup.h"

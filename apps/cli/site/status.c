@@ -20,7 +20,9 @@ static void site_print_following(const Weir__ArchiveStatus *status, const Weir__
         site_holdings_text(status->unprotected, unprotected);
         (void)printf("follows      line %016" PRIx64 ", of release %s\n", report->line,
                      report->primary_release);
-        if ((readiness.troubles & STANDBY_OUTDATED) != 0) {
+        if (readiness.lacks_upload) {
+            (void)printf("behind       not known: some shard's first upload has not ended\n");
+        } else if ((readiness.troubles & STANDBY_OUTDATED) != 0) {
             (void)printf("behind       not known: a takeover could lose the last %s\n", behind);
         } else {
             (void)printf("behind       a takeover would lose at most the last %s%s\n", behind,

@@ -65,8 +65,9 @@ static void write_standby(const Weir__ArchiveStatus *status, const Weir__SiteRep
                 roles[report->role <= WEIR__SITE_REPORT__ROLE__PRIMARY ? report->role : 0]);
     json_string(json, "release", report->release);
     json_figure(json, "seen_ms", report->time_ms != 0 ? (double)report->time_ms : UNKNOWN);
+    const struct readiness readiness = standby_readiness(status, report);
     json_figure(json, "behind_ms",
-                report->line != 0 ? (double)standby_readiness(status, report).loss_ms : UNKNOWN);
+                report->line != 0 && !readiness.lacks_upload ? (double)readiness.loss_ms : UNKNOWN);
     json_nonempty(json, "trouble", standby_trouble(status, report));
     if (report->drill != NULL && report->drill->took_ms != 0) {
         json_object_begin(json, "drill");

@@ -182,13 +182,14 @@ static enum status site_check_time(struct site_request *r)
 {
     const Weir__SiteSurvey *survey = standby_survey(r->c, &(uint64_t){0});
     uint64_t at_ms = r->in->at_ms;
-    if (at_ms == 0 || survey == NULL || (survey->oldest_ms <= at_ms && at_ms <= survey->safe_ms)) {
+    if (at_ms == 0 || survey == NULL ||
+        (survey->oldest_ms <= at_ms && at_ms <= survey->newest_ms)) {
         return STATUS_OK;
     }
     char oldest[32], newest[32];
     date_write(oldest, sizeof(oldest), "%Y-%m-%dT%H:%M:%SZ", survey->oldest_ms + 999);
-    date_write(newest, sizeof(newest), "%Y-%m-%dT%H:%M:%SZ", survey->safe_ms);
-    bool is_near = at_ms > survey->safe_ms && at_ms <= controller_clock_ms(r->c);
+    date_write(newest, sizeof(newest), "%Y-%m-%dT%H:%M:%SZ", survey->newest_ms);
+    bool is_near = at_ms > survey->newest_ms && at_ms <= controller_clock_ms(r->c);
     return error_set(&r->error, is_near ? STATUS_UNAVAILABLE : STATUS_INVALID,
                      "the archive has only the time from %s to %s", oldest, newest);
 }
