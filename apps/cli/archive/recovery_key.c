@@ -5,7 +5,7 @@
 #include <fcntl.h>
 #include <libgen.h>
 
-#include "apps/cli/cluster/path.h"
+#include "apps/cli/common/path.h"
 #include "apps/cli/common/values.h"
 #include "base/cleanup.h"
 #include "base/text_file.h"

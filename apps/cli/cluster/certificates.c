@@ -11,8 +11,8 @@
 #include <arpa/inet.h>
 
 #include "apps/cli/cluster/machines.h"
-#include "apps/cli/cluster/path.h"
 #include "apps/cli/cluster/replace_ca.h"
+#include "apps/cli/common/path.h"
 #include "apps/cli/common/values.h"
 #include "base/cleanup.h"
 #include "base/hex.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "apps/cli/cluster/path.h"
+#include "apps/cli/common/path.h"
 #include "base/cleanup.h"
 #include "base/text_file.h"
 

@@ -1,21 +1,20 @@
 /* Paths in the directory of weirctl certificates. */
 #pragma once
 
+#include <stdbool.h>
 #include <stdio.h>
 #include <unistd.h>
 
-#include "apps/cli/cluster/machines.h"
-
-enum { PATH_BYTES = 1024 };
+enum { PATH_BYTES = 1024, PATH_NAME_BYTES = 320 };
 
 struct path {
-    char text[PATH_BYTES + HOST_BYTES + 64];
+    char text[PATH_BYTES + PATH_NAME_BYTES + 2];
 };
 
 static inline struct path path_of(const char *dir, const char *name)
 {
     struct path path;
-    (void)snprintf(path.text, sizeof(path.text), "%.*s/%.*s", PATH_BYTES, dir, HOST_BYTES + 32,
+    (void)snprintf(path.text, sizeof(path.text), "%.*s/%.*s", PATH_BYTES, dir, PATH_NAME_BYTES,
                    name);
     return path;
 }
