@@ -222,7 +222,7 @@ def test_a_drill_shows_an_earlier_time(bin_dir):
         assert [b.run("weir", "queue", "peek", name).stdout.split() for name in ("jobs", "gone")] == [["early"]] * 2
         assert "later" not in sites.ctl(b, "stream list").stdout
         assert user.name in sites.ctl(b, "iam list").stdout
-        sites.wait(b, "ann stays revoked", lambda: is_refused(b, ann))
+        assert is_refused(b, ann)
         with pytest.raises(ClientError, match="drill"):
             client(b, "kinesis", user.key).list_shards(StreamName="orders")
         assert "another time" in sites.ctl(b, "site drill", check=False).stderr

@@ -367,6 +367,9 @@ static enum status standby_offer(struct standby *s, const Weir__SiteStart *next,
         return status == STATUS_MORE ? STATUS_OK : status;
     }
     status = standby_fetch_newest(s, next->is_planned ? next->state : "", error);
+    if (status == STATUS_OK && next->at_ms != 0) { /* so the controllers have its revocations */
+        status = standby_stage_all(s, 0, error);
+    }
     if (status == STATUS_OK && next->at_ms != 0) {
         status = standby_fetch_at(s->lane, &s->lines, next->at_ms, &s->state, error);
         if (status == STATUS_KEY_DENIED || status == STATUS_NOT_FOUND || status == STATUS_CORRUPT) {
