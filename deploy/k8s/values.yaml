@@ -126,7 +126,7 @@ storeCredentials: {}
 
 # Archives all streams, queues and topics (docs/operating/archive.md). `target` is a name in storeCredentials. A Job applies this at
 # each upgrade; taking it out changes nothing.
-#   {target: archive, bucket: weir, prefix: prod, region: eu-west-1, pathStyle: false, lag: 10s, keep: 24h}
+#   {target: archive, bucket: weir, prefix: prod, region: eu-west-1, pathStyle: false, lag: 10s, keep: 7d}
 # A new archive also needs `recoveryKey: weir-public-...`, which `weirctl archive key create recovery.key` prints.
 # With `standby: b`, a new cluster becomes the standby b of that archive instead (docs/operating/standby.md).
 archive: {}

@@ -1,6 +1,7 @@
 """Deleted streams, and deleted or purged queues, come back from the archive. A drill shows an earlier time."""
 import json
 import pathlib
+import secrets
 import time
 from datetime import UTC, datetime, timedelta
 
@@ -8,6 +9,7 @@ import pytest
 from archive_restore import wait_restored, wait_safe
 from archived import PREFIX, archived
 from botocore.exceptions import ClientError
+from harness.base import expect_throughout
 from harness.clients import Administrator, client
 from harness.kafka_clients import Kafka
 from harness.two_sites import two_sites
@@ -64,6 +66,29 @@ def test_purged_and_deleted_queues_come_back(archive):
     assert (Queue(archive, "old").counts(), namesake.counts(), undoable(archive)) == ((25, 5, 1), (0, 0, 0), [])
 
 
+def test_a_deleted_queue_stands_still_and_keeps_its_purges(archive):
+    def receive():
+        return {m["MessageId"]: m["Attributes"]["ApproximateReceiveCount"] for m in queue.receive(AttributeNames=["All"], VisibilityTimeout=2)}
+    dead = Queue(archive, "dead")
+    arn = dead.sqs.get_queue_attributes(QueueUrl=dead.url, AttributeNames=["QueueArn"])["Attributes"]["QueueArn"]
+    queue = Queue(archive, "jobs", KmsMasterKeyId="alias/aws/sqs", RedrivePolicy=json.dumps({"deadLetterTargetArn": arn, "maxReceiveCount": 2}))
+    queue.send([0])
+    queue.sqs.purge_queue(QueueUrl=queue.url)
+    queue.send([1])
+    queue.send([2], DelaySeconds=3)
+    [first] = archive.wait("a message", receive)
+    queue.sqs.delete_queue(QueueUrl=queue.url)
+    expect_throughout(4, lambda: dead.counts() == (0, 0, 0), "a deleted queue has moved a message")
+    assert undoable(archive) == [("jobs", "queue", "deleted"), ("jobs", "queue", "purged")]
+    ctl(archive, "archive undo jobs")
+    archive.wait("both are visible", lambda: queue.counts() == (2, 0, 0))
+    counts = receive()
+    assert (counts.pop(first), list(counts.values())) == ("2", ["1"])
+    ctl(archive, "archive undo jobs")
+    assert sorted(queue.take(2)) == [0, 2]
+    assert dead.take(1) == [1]
+
+
 def test_a_queue_admits_no_namesake_and_its_undo_needs_a_permission(archive):
     admin, queue = Administrator(archive.cluster), Queue(archive, "jobs")
     user = admin.user()
@@ -93,7 +118,13 @@ def test_messages_come_from_the_store_alone(archive):
     archive.cluster.run("weir", "queue", "purge", "jobs")
     archive.wait("the brokers drop them", lambda: local_bytes() < 1e6)
     assert ctl(archive, "team describe shop")["stored_bytes"]["used"] < 1e5
+    archive.cluster.create("jobs-log", 1)
+    archive.cluster.run("weir", "put", "jobs-log", stdin="".join(f"{secrets.token_hex(10000)}\n" for _ in range(50)))
+    archive.wait("the stream counts", lambda: ctl(archive, "team describe shop")["stored_bytes"]["used"] > 4e5)
+    archive.cluster.run("weirctl", "stream", "delete", "jobs-log")
+    archive.wait("it counts no more", lambda: ctl(archive, "team describe shop")["stored_bytes"]["used"] < 1e5)
     lose_and_restore(archive)
+    assert undoable(archive) == [("jobs-log", "stream", "deleted"), ("jobs", "queue", "purged")]
     ctl(archive, "archive undo jobs")
     for name in "broker-1", "broker-2", "broker-3":  # a new leader has only the snapshot that left them out
         for command in "kill", "start":

@@ -278,7 +278,7 @@ bool archive_plan(struct db *db, const Weir__ArchiveControl *in, uint64_t now_ms
         } else {
             command_refuse(result, STATUS_NOT_FOUND,
                            "nothing to undo: within the archive's keep, no archived stream %s was "
-                           "deleted%s",
+                           "deleted%s. weirctl archive undoable lists what can be undone",
                            in->stream, is_renamed ? "" : " or had its retention shortened");
         }
     }

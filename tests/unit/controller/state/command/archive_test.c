@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/cleanup.h"
+#include "proto/schema/command_version.h"
 #include "tests/support/test.h"
 #include "tests/unit/controller/state/command/archived.h"
 
@@ -347,4 +348,33 @@ TEST_IN(archived_set_up, rows_tear_down, data_keys_last_for_a_hundred_years)
     Weir__StreamAttributes *attributes = db_attributes_get(rows.db, 1);
     assert_int_equal(attributes->n_data_keys, KEYS);
     weir__stream_attributes__free_unpacked(attributes, NULL);
+}
+
+/* Returns the keep after an upgrade from release 1.3, where it was `keep_ms`. */
+static uint64_t keep_after_upgrade(uint64_t keep_ms)
+{
+    Weir__ArchiveSettings settings = WEIR__ARCHIVE_SETTINGS__INIT;
+    Weir__ArchiveControl set = archived_action(ACTION(SET));
+    Weir__CmdVersionReached reached = WEIR__CMD_VERSION_REACHED__INIT;
+    Weir__Command command = WEIR__COMMAND__INIT;
+    command.kind_case = WEIR__COMMAND__KIND_VERSION_REACHED;
+    command.version_reached = &reached;
+    reached.version = COMMAND_VERSION_8;
+    assert_int_equal(rows_apply(&command), STATUS_OK);
+    settings.keep_ms = keep_ms;
+    set.settings = &settings;
+    assert_int_equal(archived_control(&set), STATUS_OK);
+    reached.version = COMMAND_VERSION_9;
+    assert_int_equal(rows_apply(&command), STATUS_OK);
+    return archived_settings()->keep_ms;
+}
+
+TEST_IN(archived_set_up, rows_tear_down, the_upgrade_raises_the_former_default_of_keep)
+{
+    assert_int_equal(keep_after_upgrade(24 * hour_ms), hour_ms * 24 * 7);
+}
+
+TEST_IN(archived_set_up, rows_tear_down, the_upgrade_leaves_another_keep)
+{
+    assert_int_equal(keep_after_upgrade(23 * hour_ms), 23 * hour_ms);
 }
