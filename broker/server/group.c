@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <sys/statvfs.h>
 
+#include "base/clock.h"
 #include "base/minmax.h"
 #include "broker/cluster/repair/retention.h"
 #include "broker/server/server_internal.h"
@@ -146,6 +147,7 @@ void group_housekeep(struct group *g)
 {
     check_space(g);
     store_close_idle_segments(g->store);
+    store_wipe_look(g->store, clock_unix_ms());
     counts_run(&g->counts);
     health_look(&g->health);
     report_when_out(g);

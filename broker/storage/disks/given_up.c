@@ -26,7 +26,7 @@ enum { GIVEN_UP_NAME_BYTES = 40 };
 static const char *const given_up_files[] = {
     "identity", "boot",      "origin",    "roster",      "journal", "epochs",
     "shards",   "bulk",      "trash",     "quarantine",  "escrow",  "scrub",
-    "restored", "displaced", "duplicate", "accept-copy", NULL};
+    "restored", "displaced", "duplicate", "accept-copy", "wiped",   NULL};
 
 static enum status given_up_mark(const char *path, const char *aside, struct error *error)
 {

@@ -41,14 +41,20 @@ static uint64_t files_free(const struct journal *j)
     return count;
 }
 
-/* Small records want a file that was written to before, which syncs faster; large ones leave it to
- * them. */
+/* A stale file should stay free until it is wiped. Small records want a file that was written to
+ * before, which syncs faster; large ones leave it to them. */
+static int file_fitness(const struct journal_file *file, bool bulk)
+{
+    return (file->is_stale ? 0 : 2) + (file->blank == bulk ? 1 : 0);
+}
+
 static uint32_t next_file(const struct journal *j, bool bulk)
 {
     uint32_t found = UINT32_MAX;
     for (uint32_t i = 0; i < j->file_count; i++) {
         if (j->file[i].state == FILE_FREE &&
-            (found == UINT32_MAX || (j->file[i].blank == bulk && j->file[found].blank != bulk))) {
+            (found == UINT32_MAX ||
+             file_fitness(&j->file[i], bulk) > file_fitness(&j->file[found], bulk))) {
             found = i;
         }
     }
@@ -265,6 +271,7 @@ enum status journal_file_roll(struct journal *j)
     struct journal_file *file = &j->file[next];
     file->state = FILE_USED;
     file->bulk = bulk;
+    file->is_zero = false;
     file->state_lsn = 0;
     file->end_position = 0;
     file->first_number = 0;
@@ -382,6 +389,24 @@ enum status journal_admit(const struct journal *j, size_t bytes)
     return admit(j, bytes, false);
 }
 
+/* Whether the ring has room for a new file that no record needs, and then for so many bytes. */
+static bool can_afford_roll(const struct journal *j, size_t bytes)
+{
+    uint64_t open = j->open.active ? j->open.fill : 0;
+    uint64_t need = bytes + open + 4 * state_bytes(j) + 2 * reserve_bytes(j);
+    return j->next_position + need <= j->written + j->ring.size;
+}
+
+void journal_leave_stale_file(struct journal *j)
+{
+    /* A ring that has nothing to give back has all the room that a start would have. */
+    bool has_room = can_afford_roll(j, 0) || j->written == journal_next_position(j);
+    if (j->file[j->order[j->order_count - 1]].is_stale && files_free(j) >= 2 && has_room &&
+        !j->file[next_file(j, next_is_bulk(j))].is_stale) {
+        status_ignore(journal_file_roll(j), "tried again, unless the journal is out");
+    }
+}
+
 /* The load has changed, and a file for the new kind is at hand: goes on in that one, unless room is
  * scarce. */
 static enum status change_file(struct journal *j, size_t bytes)
@@ -393,9 +418,7 @@ static enum status change_file(struct journal *j, size_t bytes)
     uint32_t next = next_file(j, j->bulk_load);
     bool at_hand = j->bulk_load ? files_free(j) > JOURNAL_FILES_MIN
                                 : next != UINT32_MAX && !j->file[next].blank && files_free(j) > 2;
-    uint64_t open = j->open.active ? j->open.fill : 0;
-    uint64_t need = bytes + open + 4 * state_bytes(j) + 2 * reserve_bytes(j);
-    if (!at_hand || j->next_position + need > j->written + j->ring.size) {
+    if (!at_hand || !can_afford_roll(j, bytes)) {
         return STATUS_OK;
     }
     enum status status = journal_file_roll(j);

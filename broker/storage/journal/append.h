@@ -12,3 +12,6 @@ NODISCARD enum status journal_file_roll(struct journal *j);
 /* 0 as long as half of the reserve is free; then how often what is left of it fits into that half.
  */
 uint64_t journal_scarcity(const struct journal *j);
+
+/* Rolls if the current file is stale, the next one is not, and a further one stays free. */
+void journal_leave_stale_file(struct journal *j);

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/cleanup.h"
+#include "broker/storage/journal/append.h"
 #include "broker/storage/journal/private.h"
 
 enum {
@@ -194,7 +195,7 @@ void journal_files_close(struct journal *j)
 
 struct census {
     uint32_t present; /* that the journal has for itself */
-    uint32_t free;
+    uint32_t free, wiping;
     uint32_t spare; /* the free one that is missed least; UINT32_MAX: none */
     uint32_t gap;   /* the lowest number without a file */
 };
@@ -206,6 +207,7 @@ static struct census count_files(const struct journal *j)
         const struct journal_file *file = &j->file[i];
         c.present += file->state != FILE_ABSENT && file->state != FILE_LEFT ? 1 : 0;
         c.gap = file->state == FILE_ABSENT ? i : c.gap;
+        c.wiping += file->state == FILE_WIPING ? 1 : 0;
         if (file->state == FILE_FREE) {
             c.free++;
             c.spare = c.spare == UINT32_MAX || file->blank ? i : c.spare;
@@ -229,7 +231,7 @@ uint32_t journal_wants_file(const struct journal *j)
     struct census c = count_files(j);
     uint32_t spares = j->bulk_load && !is_idle(j) ? BULK_SPARE_FILES : SPARE_FILES;
     bool has_room = j->room / ROOM_FILES >= (int64_t)j->options.file_bytes;
-    if (!j->start_done || j->out != STATUS_OK || c.free >= spares ||
+    if (!j->start_done || j->out != STATUS_OK || c.free + c.wiping >= spares ||
         c.present >= (has_room ? j->options.files_max : JOURNAL_FILES_MIN)) {
         return UINT32_MAX;
     }
@@ -296,6 +298,7 @@ enum status journal_add_file(struct journal *j, uint32_t number, bool blank)
     if (status == STATUS_OK) {
         j->file[number].state = FILE_FREE;
         j->file[number].blank = blank;
+        j->file[number].is_zero = true;
         j->room -=
             j->room > 0 ? (int64_t)j->options.file_bytes : 0; /* until it is measured again */
     }
@@ -334,4 +337,63 @@ bool journal_file_begins(const struct journal *j, uint32_t number, uint64_t firs
     const struct journal_file *file = &j->file[number];
     return number < j->file_count && file->state != FILE_ABSENT &&
            (file->first_number == first_block || file->first_number == 0);
+}
+
+/* ---- wiping ---- */
+
+void journal_mark_stale(struct journal *j)
+{
+    for (uint32_t i = 0; i < j->file_count; i++) {
+        j->file[i].is_stale = !j->file[i].is_zero;
+    }
+}
+
+bool journal_has_stale_file(const struct journal *j)
+{
+    for (uint32_t i = 0; i < j->file_count; i++) {
+        if (j->file[i].state != FILE_ABSENT && j->file[i].is_stale) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool journal_take_stale_file(struct journal *j, uint32_t *out_number, int *out_fd)
+{
+    /* One stays for the next roll. */
+    if (!j->start_done || j->out != STATUS_OK || count_files(j).free < 2) {
+        return false;
+    }
+    for (uint32_t i = 0; i < j->file_count; i++) {
+        if (j->file[i].state == FILE_FREE && j->file[i].is_stale) {
+            j->file[i].state = FILE_WIPING;
+            *out_number = i;
+            *out_fd = j->file[i].fd;
+            return true;
+        }
+    }
+    journal_leave_stale_file(j);
+    return false;
+}
+
+/* In place, so that it needs no space. Recovery takes nothing from a free file, so a crash may leave any
+ * part of it. */
+enum status journal_wipe_file(const struct journal_options *options, int fd)
+{
+    const struct disk *disk = options->disk != NULL ? options->disk : disk_os();
+    if (options->sparse && disk->punch != NULL &&
+        disk->punch(disk->context, fd, 0, options->file_bytes) >= 0) {
+        return disk_status(disk->sync(disk->context, fd));
+    }
+    return prewrite(disk, fd, options->file_bytes);
+}
+
+void journal_return_file(struct journal *j, uint32_t number, bool is_wiped)
+{
+    struct journal_file *file = &j->file[number];
+    CHECK(file->state == FILE_WIPING);
+    file->state = FILE_FREE;
+    file->is_zero = is_wiped;
+    file->is_stale = !is_wiped;
+    file->blank = file->blank && (!is_wiped || j->options.sparse);
 }

@@ -252,6 +252,16 @@ void journal_set_room(struct journal *j, int64_t bytes);
 bool journal_take_spare_file(struct journal *j, uint32_t *out_number, int *out_fd);
 void journal_remove_file(const struct journal_options *options, uint32_t number, int fd);
 
+/* A free file keeps its old records until the journal comes round, which on a quiet disk is never.
+ * journal_mark_stale() notes the files that have records now. Each of them is then taken once it is
+ * free, overwritten by journal_wipe_file() (blocks; any thread), and returned. If none can be taken,
+ * the journal leaves its current file for a wiped one, so that this becomes free too. False: none now. */
+void journal_mark_stale(struct journal *j);
+bool journal_has_stale_file(const struct journal *j);
+bool journal_take_stale_file(struct journal *j, uint32_t *out_number, int *out_fd);
+NODISCARD enum status journal_wipe_file(const struct journal_options *options, int fd);
+void journal_return_file(struct journal *j, uint32_t number, bool is_wiped);
+
 /* Between journal_recover() and journal_start(), on a full disk: removes all free files but the one
  * that the start needs, and returns how many. file_is_needed() must be ready to answer. Blocks. */
 uint32_t journal_remove_free_files(struct journal *j);

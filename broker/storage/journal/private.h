@@ -19,12 +19,15 @@ enum file_state {
     FILE_USED,     /* in journal.order */
     FILE_RELEASED, /* free once a synced header says that recovery begins behind it */
     FILE_LEFT,     /* needed by others only */
+    FILE_WIPING,   /* free again when it has been overwritten */
 };
 
 struct journal_file {
     enum file_state state;
-    bool bulk;  /* large batches in it may stay */
-    bool blank; /* never written to */
+    bool bulk;     /* large batches in it may stay */
+    bool blank;    /* never written to */
+    bool is_zero;  /* it is known to hold nothing but zeros */
+    bool is_stale; /* it may have records from before journal_mark_stale() */
     int fd;
     uint64_t bytes;
     uint64_t first_number; /* of its first block */

@@ -100,14 +100,18 @@ static int by_trailer_number(const void *a, const void *b)
 static enum status scan_all(struct journal *j, struct scan *scan, uint8_t *chunk)
 {
     for (uint32_t i = 0; i < j->file_count; i++) {
-        const struct journal_file *file = &j->file[i];
+        struct journal_file *file = &j->file[i];
+        file->is_zero = true;
         for (uint64_t at = 0; file->state != FILE_ABSENT && at < file->bytes; at += CHUNK_BYTES) {
             size_t size = (size_t)(file->bytes - at < CHUNK_BYTES ? file->bytes - at : CHUNK_BYTES);
             size_t got = 0;
             enum status status = disk_read_all(j->disk, file->fd, chunk, size, at, &got);
             if (status != STATUS_OK || got < size) {
                 read_units(j, scan, i, chunk, size, at);
+                file->is_zero = false;
             }
+            file->is_zero =
+                file->is_zero && chunk[0] == 0 && memcmp(chunk, chunk + 1, size - 1) == 0;
             struct block_header first;
             if (at == 0 && journal_header_decode(chunk, j->options.id, &first) == STATUS_OK) {
                 j->file[i].first_number = first.number;

@@ -195,6 +195,32 @@ bool bulk_punch_gap(struct extents *x, int fd, const struct bulk_range *range, u
     return punch(x, fd, from, index < count ? range[index].offset : size);
 }
 
+void extents_mark_stale(struct extents *x)
+{
+    lock(x);
+    for (uint32_t i = 0; i < x->file_count; i++) {
+        if (!x->file[i].gone && x->file[i].moved) {
+            x->file[i].is_stale = true;
+            file_review(x, &x->file[i]);
+        }
+    }
+    unlock(x);
+}
+
+uint32_t extents_stale_files(struct extents *x, uint32_t *out_stuck)
+{
+    uint32_t count = 0;
+    *out_stuck = 0;
+    lock(x);
+    for (uint32_t i = 0; i < x->file_count; i++) {
+        const struct bulk_file *file = &x->file[i];
+        count += file->is_stale ? 1 : 0;
+        *out_stuck += file->is_stale && (!file->in_review || file->miscounted) ? 1 : 0;
+    }
+    unlock(x);
+    return count;
+}
+
 static void remove_file(struct extents *x, uint64_t serial)
 {
     char path[STORE_PATH_BYTES];
@@ -362,7 +388,8 @@ bool bulk_review_next(struct extents *x, struct bulk_usage *out)
                                    .count = file->count,
                                    .bytes = file->bytes,
                                    .offset_sum = file->offset_sum,
-                                   .fragmented = file->fragmented};
+                                   .fragmented = file->fragmented,
+                                   .is_stale = file->is_stale};
     } else {
         free(x->review);
         x->review = NULL;
@@ -378,13 +405,14 @@ void bulk_review_end(struct extents *x, const struct bulk_usage *usage, enum rev
     struct bulk_file *file = file_find(x, usage->serial);
     if (file != NULL) {
         bool changed = file->count != usage->count;
-        if (result == REVIEW_PUNCHED) {
+        file->is_stale = file->is_stale && result != REVIEW_WIPED && result != REVIEW_WAS_WIPED;
+        if (result == REVIEW_PUNCHED || result == REVIEW_WIPED) {
             file->punched_upto = usage->owed_upto;
             file->dropped = usage->count - file->count;
             file->fragmented = changed;
         }
         file->in_review = false;
-        if (changed || result == REVIEW_AGAIN) {
+        if (changed || result == REVIEW_AGAIN || (file->is_stale && !usage->is_stale)) {
             file_review(x, file);
         }
     }

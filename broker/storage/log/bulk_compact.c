@@ -8,9 +8,14 @@
  * gains an extent, so what has been found covers all that is live for the rest of the pass. Lists in
  * quarantine are not searched: their files wait until they are gone.
  *
+ * A stale file has its gaps wiped to the byte. It then gets a stamp in place of its first block's
+ * header, with the number, the bytes and the offsets of its extents. While those stay the same, it
+ * need not be wiped again, also after a restart.
+ *
  * The writer thread's. Each step does a small, bounded part. */
 #include <fcntl.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/array.h"
 #include "base/check.h"
@@ -27,6 +32,7 @@ enum {
      * their first and last blocks, and the filesystem's map. */
     SLACK_PER_EXTENT = 6 * 1024,
     SLACK_PER_FILE = 16 * 1024,
+    STAMP_BYTES = 16,
 };
 
 enum pass_state { PASS_CHOOSE, PASS_SEARCH, PASS_COPY, PASS_PUNCH };
@@ -35,6 +41,7 @@ struct pass_file {
     struct bulk_usage usage; /* when it was chosen */
     uint64_t size;
     bool sparse;
+    bool may_wipe;            /* it is stale, and no write has failed */
     struct bulk_range *range; /* the extents that were found */
     uint32_t count, capacity, offset_sum;
 };
@@ -90,8 +97,27 @@ static bool is_complete(const struct pass_file *file)
     return file->count == file->usage.count && file->offset_sum == file->usage.offset_sum;
 }
 
+static void stamp_encode(const struct bulk_usage *usage, uint8_t out[STAMP_BYTES])
+{
+    static const uint8_t magic[] = {'W', 'I', 'P', 'E'};
+    memcpy(out, magic, sizeof(magic));
+    put_u32(out + 4, usage->count);
+    put_u32(out + 8, usage->bytes);
+    put_u32(out + 12, usage->offset_sum);
+}
+
+static bool has_stamp(const struct disk *disk, int fd, const struct bulk_usage *usage)
+{
+    uint8_t wanted[STAMP_BYTES], found[STAMP_BYTES];
+    size_t got = 0;
+    stamp_encode(usage, wanted);
+    return disk_read_all(disk, fd, found, STAMP_BYTES, 0, &got) == STATUS_OK &&
+           got == STAMP_BYTES && memcmp(found, wanted, STAMP_BYTES) == 0;
+}
+
 /* ---- choosing files ---- */
 
+/* EXISTS: it is stale, and has nothing to wipe or to copy. */
 static enum status consider(struct extents *x, struct bulk_pass *pass,
                             const struct bulk_usage *usage)
 {
@@ -105,12 +131,16 @@ static enum status consider(struct extents *x, struct bulk_pass *pass,
     }
     int64_t size = disk->size(disk->context, fd);
     int64_t used = disk->used == NULL ? 0 : disk->used(disk->context, fd);
+    bool was_wiped = usage->is_stale && has_stamp(disk, fd, usage);
     (void)disk->close(disk->context, fd);
     int64_t needed = usage->bytes + (int64_t)usage->count * SLACK_PER_EXTENT + SLACK_PER_FILE;
     bool sparse = usage->bytes <= size / SPARSE_PART;
-    if (size > 0 && (sparse || usage->fragmented || used > needed)) {
-        pass->file[pass->file_count++] =
-            (struct pass_file){.usage = *usage, .size = (uint64_t)size, .sparse = sparse};
+    if (was_wiped && !sparse) {
+        return STATUS_EXISTS;
+    }
+    if (size > 0 && (sparse || usage->fragmented || usage->is_stale || used > needed)) {
+        pass->file[pass->file_count++] = (struct pass_file){
+            .usage = *usage, .size = (uint64_t)size, .sparse = sparse, .may_wipe = usage->is_stale};
         pass->extents += usage->count;
     }
     return STATUS_OK;
@@ -155,6 +185,10 @@ static enum status choose_step(struct extents *x, struct bulk_pass *pass)
         }
         uint32_t before = pass->file_count;
         enum status status = consider(x, pass, &usage);
+        if (status == STATUS_EXISTS) {
+            bulk_review_end(x, &usage, REVIEW_WAS_WIPED);
+            continue;
+        }
         if (pass->file_count == before) {
             bulk_review_end(x, &usage, status == STATUS_OK ? REVIEW_LEFT : REVIEW_AGAIN);
         }
@@ -331,21 +365,48 @@ static enum status copy_step(struct extents *x, struct bulk_pass *pass)
 
 /* ---- punching ---- */
 
+/* The stamp follows the sync, or a crash could leave it on a file that is not wiped. A file for which
+ * there is no room stays stale. IO. */
+static enum status wipe_some(struct extents *x, struct bulk_pass *pass, struct pass_file *file,
+                             int fd)
+{
+    const struct disk *disk = x->under;
+    enum status status = STATUS_OK;
+    for (int i = 0; i < PUNCHES_PER_STEP && pass->gap <= file->count && status == STATUS_OK; i++) {
+        status = bulk_wipe_gap(x, fd, file->range, file->count, pass->gap++, file->size);
+    }
+    if (status == STATUS_OK && pass->gap > file->count) {
+        uint8_t stamp[STAMP_BYTES];
+        stamp_encode(&file->usage, stamp);
+        if (disk->sync(disk->context, fd) < 0) {
+            return STATUS_IO;
+        }
+        if (file->count == 0 || file->range[0].offset >= STAMP_BYTES) {
+            status_ignore(disk_write_all(disk, fd, stamp, STAMP_BYTES, 0), "it is wiped again");
+        }
+    }
+    file->may_wipe = status == STATUS_OK;
+    return status == STATUS_IO ? status : STATUS_OK;
+}
+
 /* MORE: the file has more gaps. */
 static enum status punch_some(struct extents *x, struct bulk_pass *pass, struct pass_file *file)
 {
     int fd = bulk_open(x, file->usage.serial, O_RDWR);
     if (fd < 0) {
+        file->may_wipe = file->may_wipe && may_pass(disk_status(fd));
         return may_pass(disk_status(fd)) ? disk_status(fd) : STATUS_OK;
     }
     if (pass->gap == 0) {
         bulk_ranges_sort(file->range, file->count);
     }
-    for (int punched = 0; punched < PUNCHES_PER_STEP && pass->gap <= file->count; pass->gap++) {
+    enum status status = file->may_wipe ? wipe_some(x, pass, file, fd) : STATUS_OK;
+    for (int punched = 0; !file->may_wipe && punched < PUNCHES_PER_STEP && pass->gap <= file->count;
+         pass->gap++) {
         punched += bulk_punch_gap(x, fd, file->range, file->count, pass->gap, file->size) ? 1 : 0;
     }
     (void)x->under->close(x->under->context, fd);
-    return pass->gap <= file->count ? STATUS_MORE : STATUS_OK;
+    return status == STATUS_OK && pass->gap <= file->count ? STATUS_MORE : status;
 }
 
 static enum status punch_step(struct extents *x, struct bulk_pass *pass)
@@ -356,7 +417,10 @@ static enum status punch_step(struct extents *x, struct bulk_pass *pass)
     struct pass_file *file = &pass->file[pass->next];
     enum status status = is_complete(file) ? punch_some(x, pass, file) : STATUS_OK;
     if (status == STATUS_OK) {
-        bulk_review_end(x, &file->usage, is_complete(file) ? REVIEW_PUNCHED : REVIEW_LEFT);
+        bulk_review_end(x, &file->usage,
+                        !is_complete(file) ? REVIEW_LEFT
+                        : file->may_wipe   ? REVIEW_WIPED
+                                           : REVIEW_PUNCHED);
         pass->next++;
         pass->gap = 0;
     }

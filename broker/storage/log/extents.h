@@ -97,3 +97,10 @@ void extents_give_space(struct extents *x);
 /* One step of compaction, on the writer thread. BUSY, NO_MEMORY: try again later. IO: a write or a
  * sync has failed. */
 NODISCARD enum status extents_compact(struct extents *x);
+
+/* Punching leaves up to a block of a dead batch beside each live one. This has compaction overwrite
+ * those bytes too, in all files of DIR/bulk. Any thread. */
+void extents_mark_stale(struct extents *x);
+/* How many of those files are not done. *out_stuck of them will not be: a replica in quarantine refers
+ * to them, or they cannot be written. */
+uint32_t extents_stale_files(struct extents *x, uint32_t *out_stuck);

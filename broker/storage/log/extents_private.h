@@ -29,6 +29,7 @@ struct bulk_file {
     bool in_review : 1;  /* in the queue of compaction, or in a pass */
     bool fragmented : 1; /* so much was dropped that a pass is worth it */
     bool miscounted : 1; /* nothing of it is freed in this boot */
+    bool is_stale : 1;   /* its gaps are still to be wiped: see extents_mark_stale() */
 };
 
 /* What compaction knows of a file. */
@@ -36,7 +37,7 @@ struct bulk_usage {
     uint64_t serial;
     uint64_t owed_upto; /* the number of the next owed range */
     uint32_t count, bytes, offset_sum;
-    bool fragmented;
+    bool fragmented, is_stale;
 };
 
 struct owed_range {
@@ -151,9 +152,18 @@ void bulk_ranges_sort(struct bulk_range *range, uint32_t count);
  * False: there is no whole block. */
 bool bulk_punch_gap(struct extents *x, int fd, const struct bulk_range *range, uint32_t count,
                     uint32_t index, uint64_t size);
+/* bulk_wipe.c: the same to the byte. DISK_FULL, IO ... */
+NODISCARD enum status bulk_wipe_gap(struct extents *x, int fd, const struct bulk_range *range,
+                                    uint32_t count, uint32_t index, uint64_t size);
 /* The next file that compaction is to look at; false: none. bulk_review_end() must follow. */
 bool bulk_review_next(struct extents *x, struct bulk_usage *out);
-enum review_result { REVIEW_PUNCHED, REVIEW_LEFT, REVIEW_AGAIN };
+enum review_result {
+    REVIEW_PUNCHED,
+    REVIEW_LEFT,
+    REVIEW_AGAIN,
+    REVIEW_WIPED,     /* and so punched */
+    REVIEW_WAS_WIPED, /* and it has lost no extent since */
+};
 void bulk_review_end(struct extents *x, const struct bulk_usage *usage, enum review_result result);
 
 /* bulk_lists.c */

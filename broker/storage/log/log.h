@@ -5,6 +5,7 @@
  *     DIR/lock                one process at a time
  *     DIR/damage              what is known to be damaged in segments (broker/storage/log/holes.c)
  *     DIR/epochs              older epochs of all logs, once they are many (broker/storage/log/epochs.h)
+ *     DIR/wiped               when the last wipe began (broker/storage/log/wipe.c)
  *     DIR/journal/            broker/storage/journal/journal.h
  *     DIR/shards/S-N/         stream S, shard N; created with its first segment
  *        OFFSET.log           a segment: batches back to back, as they travel
@@ -194,6 +195,17 @@ struct quarantine_info {
 NODISCARD enum status store_quarantine(struct store *store, uint64_t wall_ms, uint64_t keep_ms,
                                        void (*each)(void *context, uint64_t shard), void *context,
                                        struct quarantine_info *out);
+
+/* A wipe overwrites or removes what the files still hold of batches that had been dropped when it
+ * began, outside quarantine/. One begins every day. Call this about once a second. */
+void store_wipe_look(struct store *store, uint64_t wall_ms);
+/* Asks for a wipe that begins after this call, and returns its number in this boot. */
+uint64_t store_wipe(struct store *store);
+struct store_wiped {
+    uint64_t number; /* of the last wipe that has ended; 0: none in this boot */
+    uint32_t missed; /* bulk files that it could not wipe */
+};
+struct store_wiped store_wiped(const struct store *store);
 
 uint64_t shard_log_id(const struct shard_log *log);
 uint32_t shard_log_disk_gen(const struct shard_log *log);

@@ -204,6 +204,20 @@ struct sync_job {
     enum status status;
 };
 
+/* See wipe.c. */
+struct wipe {
+    enum { WIPE_IDLE, WIPE_JOURNAL, WIPE_REMOVALS, WIPE_BULK, WIPE_SYNC } step;
+    uint64_t begun, wanted; /* numbers of wipes */
+    struct store_wiped done;
+    uint64_t began_ms; /* of the last one, on the wall clock; 0: DIR/wiped has not been read */
+    uint32_t missed;
+    struct task task;
+    bool in_flight; /* the task; what follows is the writer thread's meanwhile */
+    uint32_t file;
+    int fd;
+    enum status status;
+};
+
 struct store {
     struct home home;
     struct store_options options;
@@ -211,6 +225,7 @@ struct store {
     struct extents *extents;
     struct trash trash;
     struct removals removals;
+    struct wipe wipe;
     const struct disk *disk; /* on which segments are whole */
     struct store_info info;
     struct journal_options journal_options;
