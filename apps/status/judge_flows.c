@@ -331,10 +331,10 @@ static void add_loss(struct judge *judge, const struct phrases *p)
     } else {
         const char *advice =
             flow->kind == FLOW_KIND(DELIVERY) || flow->kind == FLOW_KIND(SQL)
-                ? "send them again if they are needed; a longer retention allows longer pauses, and KPL aggregates must not mix keys of several shards"
+                ? "send them again if they are needed; unless they were deleted, a longer retention allows longer pauses, and KPL aggregates must not mix keys of several shards"
             : flow->kind == FLOW_KIND(QUEUE) && strchr(flow->name, '/') != NULL
                 ? "send them again if they are needed; if the stream was rolled back, create the queue again with a --from before that"
-                : "send them again if they are needed; a longer retention allows longer pauses";
+                : "send them again if they are needed; if they expired, and were not deleted by DeleteRecords or weirctl stream trim, a longer retention allows longer pauses";
         judge_add(judge, &p->about, PROBLEM, with_acknowledgement(flow, advice, todo),
                   "%s has a gap: %ss expired or were lost before they were processed, %s ago%s",
                   p->who, p->wording->unit, ago, p->facts);

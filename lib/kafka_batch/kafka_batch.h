@@ -70,6 +70,10 @@ struct kafka_batch {
 NODISCARD enum status kafka_batch_verify(struct kafka_coder *coder, struct bytes bytes,
                                          struct kafka_batch *out, struct error *error);
 
+/* What the header of any bytes claims: only the producer, its sequence and the count are of use. False:
+ * it is no header that a producer may send. */
+bool kafka_batch_peek(struct bytes bytes, struct kafka_batch *out);
+
 /* ---- the stored payload ---- */
 
 /* Turns a verified batch into a payload of the same size. `at` is batch->bytes, or a copy.

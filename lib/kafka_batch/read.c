@@ -156,6 +156,11 @@ NODISCARD static enum status read_header(struct bytes bytes, struct kafka_batch 
     return fault == NULL ? STATUS_OK : error_set(error, STATUS_INVALID, "%s", fault);
 }
 
+bool kafka_batch_peek(struct bytes bytes, struct kafka_batch *out)
+{
+    return bytes.size >= AT_COUNT + 4 && read_header(bytes, out, &(struct error){0}) == STATUS_OK;
+}
+
 /* Other readers take no more of one record, however well it was compressed. */
 static bool is_too_large(const struct kafka_record *record)
 {

@@ -363,7 +363,8 @@ const char *kafka_setting_value(const struct kafka_setting *setting,
     if (stream->kafka != NULL && stream->kafka->keeps_all) {
         return stored; /* as in Kafka, its retention settings wait for the policy "delete" */
     }
-    if (strcmp(setting->name, BY_TIME) == 0 && hours_of(claimed) != hours) {
+    if (strcmp(setting->name, BY_TIME) == 0 &&
+        (hours_of(claimed) != hours || (uint64_t)number_of(claimed) < HOUR_MS)) {
         actual = hours == ARCHIVE_RETENTION_FOREVER ? -1 : (int64_t)hours * HOUR_MS;
     } else if (strcmp(setting->name, BY_SIZE) == 0 && mib_of(claimed) != stream->retention_mib) {
         actual = stream->retention_mib == 0 ? -1 : (int64_t)stream->retention_mib * MIB;

@@ -345,3 +345,14 @@ def test_a_deletion_follows_the_chain_of_a_split_partition(archive, kafka, is_ar
         assert topic.read_by_libweir() == topic.written
     files = Records(archive, topic.name)
     archive.wait("the closed shards are free", lambda: stored_bytes(topic) < 3000 and sum(files.objects(".piece").values()) < 1000)
+
+
+def test_a_fetch_tells_the_first_offset_of_a_partition_that_was_trimmed_and_then_split(archive, kafka):
+    topic = Topic(archive, kafka)
+    topic.write_by_put_records()
+    end = topic.offset_at(LATEST)
+    delete_before(topic, 7)
+    split_first_partition(topic)
+    wait_for("the first offset", 60, lambda: topic.fetch(end).log_start_offset == 7)
+    delete_before(topic, end)
+    wait_for("the next first offset", 60, lambda: topic.fetch(end).log_start_offset == end)

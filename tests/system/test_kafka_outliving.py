@@ -1,6 +1,7 @@
 """Running producers go on when their topic is made again, as they do with Kafka."""
 import contextlib
 
+import confluent_kafka
 import pytest
 from confluent_kafka import KafkaError as E
 from kafka_producers import LIBRARIES, command_of
@@ -74,3 +75,29 @@ def test_a_shard_that_becomes_another_partition_takes_no_batch_for_a_retry(clust
     kafka.wait_for_topic(topic)
     assert [producer.send(sequence, 2) for sequence in (0, 2, 1, 1)] == [(0, 3), (E.OUT_OF_ORDER_SEQUENCE_NUMBER, -1), (0, 4), (0, 4)]
     assert producer.send(3, 1) == (0, 0)
+
+
+@pytest.mark.main
+def test_a_producer_goes_on_after_a_first_batch_that_was_too_large(kafka):
+    topic = kafka.create_topic(3, {"max.message.bytes": 1000})
+    producer = Producer(kafka, topic)
+
+    def answers(partition, *batches):
+        with kafka.leader(topic, partition) as connection:
+            return [connection.call("Produce", acks=-1, timeout_ms=30_000, topic_data=[{"name": topic, "partition_data": [
+                {"index": partition, "records": record_batch(values, producer=(producer.id, 0, sequence))}]}]
+            ).responses[0].partition_responses[0].error_code for sequence, values in batches]
+    large, half, small = b"l" * 2000, b"h" * 600, b"s"
+    assert answers(0, (0, [large]), (1, [large]), (2, [small]), (3, [small])) == [E.MSG_SIZE_TOO_LARGE] * 2 + [0, 0]
+    assert answers(1, (0, [half] * 2), (2, [small]), (2, [small])) == [E.MSG_SIZE_TOO_LARGE, E.NOT_ENOUGH_REPLICAS, 0]
+    # A client that splits the batch keeps its order.
+    assert answers(2, (0, [half] * 2), (2, [small]), (0, [half]), (1, [half]), (2, [small])) == [E.MSG_SIZE_TOO_LARGE, E.NOT_ENOUGH_REPLICAS, 0, 0, 0]
+
+
+def test_librdkafka_goes_on_after_a_first_record_that_was_too_large(kafka):
+    topic, errors = kafka.create_topic(1, {"max.message.bytes": 1000}), []
+    producer = confluent_kafka.Producer(kafka.librdkafka() | {"enable.idempotence": True, "batch.num.messages": 1})
+    for value in b"l" * 2000, b"a", b"b":
+        producer.produce(topic, value, on_delivery=lambda error, _: errors.append(error and error.code()))
+    assert producer.flush(60) == 0 and errors == [E.MSG_SIZE_TOO_LARGE, None, None]
+    assert kafka.kcat("-C", "-t", topic, "-e").stdout.split() == ["a", "b"]

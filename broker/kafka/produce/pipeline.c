@@ -42,7 +42,13 @@ struct pipeline {
     struct lane *lanes;
     struct idmap partitions;
     struct list productions; /* in the order of the requests */
+    struct refused_firsts refused;
 };
+
+struct refused_firsts *pipeline_refused(struct pipeline *pipeline)
+{
+    return &pipeline->refused;
+}
 
 struct pipeline *pipeline_of(struct kafka_connection *c)
 {

@@ -3,6 +3,7 @@
  *     produce.c     the part, and a Produce request's partitions
  *     check.c       which batches a topic takes, and Kafka's errors
  *     pipeline.c    the way of a connection's batches to their leaders' loops, and back
+ *     refused.c     producers whose first batch a topic has refused
  *     ids.c         InitProducerId */
 #pragma once
 
@@ -38,6 +39,31 @@ enum kafka_error produce_check(struct kafka_coder *coder, const struct produce_r
 /* For the result of an api_batch. */
 enum kafka_error produce_error_of(enum status status, int16_t version);
 
+/* ---- refused.c: pure ---- */
+
+enum { REFUSED_FIRSTS_MAX = 64 };
+
+/* A connection's newest ones. A zeroed struct is empty. */
+struct refused_firsts {
+    struct refused_first {
+        uint64_t first_shard, producer_id;
+        uint32_t next_sequence;
+        uint16_t epoch;
+        uint8_t deferrals; /* that are left */
+        bool may_go_on;
+    } of[REFUSED_FIRSTS_MAX];
+    uint32_t count; /* ever */
+};
+
+/* `first_shard` names the partition. The batch is as it came, and `code` is what produce_check() said. */
+void refused_note(struct refused_firsts *all, uint64_t first_shard, struct bytes batch,
+                  enum kafka_error code);
+/* Whether the batch may be the producer's first in the partition, whatever its sequence. */
+bool refused_lets_begin(struct refused_firsts *all, uint64_t first_shard,
+                        const struct batch_header *h);
+/* For a batch of an unknown producer: whether the client should send it again. */
+bool refused_defers(struct refused_firsts *all, uint64_t first_shard, const struct batch_header *h);
+
 /* ---- pipeline.c ---- */
 
 /* A verified batch, in its request's arena. */
@@ -67,6 +93,7 @@ struct production {
 struct pipeline *pipeline_of(struct kafka_connection *c);
 void pipeline_free(struct kafka_connection *c);
 void pipeline_abandon(struct kafka_connection *c);
+struct refused_firsts *pipeline_refused(struct pipeline *pipeline);
 
 /* The batch has its shard. NO_MEMORY: it is not part of the production. */
 NODISCARD enum status pipeline_add(struct pipeline *pipeline, struct production *p,

@@ -40,6 +40,13 @@ static void on_batch_done(struct production *p, struct produce_batch *b)
     struct kafka_produce_response *out = &p->r->out.produce;
     enum status status = b->put.error.status;
     out->throttle_time_ms = (int32_t)max_u64((uint64_t)out->throttle_time_ms, b->put.throttle_ms);
+    if (status == STATUS_UNKNOWN_PRODUCER &&
+        refused_defers(pipeline_refused(pipeline_of(p->r->connection)), b->first_shard,
+                       &b->put.header)) {
+        refuse(p->r, b->result, KAFKA_NOT_ENOUGH_REPLICAS,
+               "the producer's first batch was refused; send this one again");
+        return;
+    }
     /* Without it, Java's client would send the batch of an unknown producer again as it is. */
     if (status == STATUS_OK || status == STATUS_UNKNOWN_PRODUCER) {
         b->result->log_start_offset = (int64_t)b->put.first_ordinal;
@@ -113,16 +120,20 @@ static void take_partition(struct intake *intake, const struct route_stream *str
     const struct produce_rules rules = {route_topic(stream), r->header.version, intake->wall_ms};
     enum kafka_error code = produce_check(&producers_of(r->kafka)->coder, &rules, in->records,
                                           &intake->decompressed, &b->put, &b->put.error);
+    struct refused_firsts *refused = pipeline_refused(intake->pipeline);
+    b->first_shard =
+        (uint64_t)stream->id << 32 | kafka_link_at(rules.topic, (uint32_t)in->index, 0).shard;
     if (code != KAFKA_NONE) {
+        refused_note(refused, b->first_shard, in->records, code);
         refuse(r, result, code, b->put.error.text);
         return;
     }
     b->result = result;
     b->put.shard = shard->shard;
     b->put.link = kafka_last_link(rules.topic, (uint32_t)in->index);
-    b->first_shard =
-        (uint64_t)stream->id << 32 | kafka_link_at(rules.topic, (uint32_t)in->index, 0).shard;
-    b->put.first_producer_id = route_topic(stream)->first_producer_id;
+    b->put.first_producer_id = refused_lets_begin(refused, b->first_shard, &b->put.header)
+                                   ? UINT64_MAX
+                                   : rules.topic->first_producer_id;
     b->put.deadline_ms = intake->deadline_ms;
     b->put.encrypt = stream->attributes->encrypted;
     b->put.is_unanswered = r->in.produce.acks == 0;

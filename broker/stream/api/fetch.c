@@ -121,7 +121,7 @@ static bool open_item(struct fetch_item *item, struct partition *out)
     struct api *api = item->fetch->api;
     const struct partition_bounds own = partition_bounds(api, out);
     item->bounds =
-        (struct partition_bounds){links_first_offset(api, item->shard, &out->link, own.first),
+        (struct partition_bounds){links_first_offset(api, out->shard, &out->link, own.first),
                                   kafka_link_offset(&out->link, own.next)};
     uint64_t deleted = shard_deleted_ordinal(out->shard);
     if (deleted > 0 && item->ordinal < kafka_link_offset(&out->link, deleted)) {

@@ -29,21 +29,65 @@ void link_call_start(struct api *api, struct link_call *call, uint64_t shard,
     }
 }
 
-uint64_t links_first_offset(const struct api *api, uint64_t shard, const struct kafka_link *link,
+/* ---- the first offset ---- */
+
+enum { CLOSED_FIRST_EVERY_MS = 10 * 1000 };
+
+struct first_asking {
+    struct link_call call;
+    struct api *api;
+    uint64_t open_shard;
+    Weir__Locate message;
+};
+
+static void on_closed_first(struct routed_call *call, const struct leader_reply *reply)
+{
+    struct first_asking *a = CONTAINER_OF(call, struct first_asking, call.call);
+    const Weir__Location *first =
+        reply->status == STATUS_OK
+            ? leader_reply_unpack(reply, &weir__location__descriptor, call->arena)
+            : NULL;
+    struct shard *shard = first == NULL ? NULL : shards_find(a->api->options.shards, a->open_shard);
+    if (shard != NULL) {
+        shard->closed_first = first->ordinal;
+    }
+    arena_release(&a->call.arena);
+    free(a);
+}
+
+static void ask_closed_first(struct api *api, struct shard *shard,
+                             const struct kafka_link *previous)
+{
+    uint64_t now_ms = net_now_ms(api->options.loop);
+    struct first_asking *a = now_ms < shard->closed_first_due_ms ? NULL : malloc(sizeof(*a));
+    if (a == NULL) {
+        return;
+    }
+    shard->closed_first_due_ms = now_ms + CLOSED_FIRST_EVERY_MS;
+    *a = (struct first_asking){.api = api, .open_shard = shard->id, .message = WEIR__LOCATE__INIT};
+    a->message.shard = link_shard_id(shard->id, previous);
+    a->message.by = WEIR__LOCATE__BY__FIRST;
+    link_call_start(api, &a->call, a->message.shard, RPC_LOCATE, &a->message.base,
+                    shard->closed_first_due_ms, on_closed_first);
+}
+
+uint64_t links_first_offset(struct api *api, struct shard *shard, const struct kafka_link *link,
                             uint64_t first_ordinal)
 {
     uint64_t first = kafka_link_offset(link, first_ordinal);
     if (link->index == 0 || !ordinal_is_first_ever(first_ordinal)) {
         return first;
     }
-    const struct route_stream *stream = route_stream(api->options.route, (uint32_t)(shard >> 32));
+    const struct route_stream *stream =
+        route_stream(api->options.route, (uint32_t)(shard->id >> 32));
     struct kafka_link later, earlier;
-    if (route_link_of(stream, shard, &later)) {
+    if (route_link_of(stream, shard->id, &later)) {
         for (; route_previous_link(stream, &later, &earlier); later = earlier) {
             first = earlier.first_offset;
+            ask_closed_first(api, shard, &earlier); /* only the newest, which asks the others */
         }
     }
-    return first;
+    return max_u64(first, min_u64(shard->closed_first, link->first_offset));
 }
 
 /* ---- READ_LINK ---- */

@@ -29,8 +29,9 @@ static inline bool ordinal_is_first_ever(uint64_t ordinal)
     return ordinal % BATCH_LINEAGE_ORDINALS == 0;
 }
 
-/* An offset below which the partition has no record, from the first ordinal of its open shard. */
-uint64_t links_first_offset(const struct api *api, uint64_t shard, const struct kafka_link *link,
+/* An offset below which the partition has no record, from the first ordinal of its open shard. It asks
+ * the closed links in the background, so it follows their deletions up to ten seconds late. */
+uint64_t links_first_offset(struct api *api, struct shard *shard, const struct kafka_link *link,
                             uint64_t first_ordinal);
 
 /* ---- link_producers.c ---- */

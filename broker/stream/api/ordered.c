@@ -183,7 +183,7 @@ static uint64_t first_ordinal(struct api *api, struct shard *shard, const struct
         api_partition_bounds(api, shard, &bounds)) {
         first = kafka_link_ordinal(link, bounds.first);
     }
-    return links_first_offset(api, shard->id, link, first);
+    return links_first_offset(api, shard, link, first);
 }
 
 /* OK: on_put_done() follows. EXISTS: a closed link has it. MORE: it needs room in the journal. BUSY: it needs something else. */

@@ -179,6 +179,8 @@ struct shard {
     struct shard_places *places; /* what lookups have found; NULL: there was none */
     uint64_t first_producer_id;  /* the topic's, as of the last put. The caller's. */
     uint32_t topic_epoch;        /* ditto */
+    /* The partition's first offset, as its closed links have last said, and when to ask again. Ditto. */
+    uint64_t closed_first, closed_first_due_ms;
     /* As the last search below the log start has found it. The caller's. */
     uint64_t archive_first_ordinal;
     /* Until then, its partition's closed links may be losing records. The caller's. */

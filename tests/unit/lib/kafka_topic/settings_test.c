@@ -180,5 +180,7 @@ TEST(a_retention_is_shown_as_it_was_set_while_that_is_true)
                         "5400000");
     assert_string_equal(kafka_setting_value(by_time, TOPIC("retention.ms=5400000"), 3, number),
                         "10800000");
+    assert_string_equal(kafka_setting_value(by_time, TOPIC("retention.ms=1000"), 1, number),
+                        "3600000");
     assert_string_equal(kafka_setting_value(by_time, TOPIC(""), FOREVER, number), "-1");
 }
