@@ -273,5 +273,5 @@ enum status cell_mismatch(const struct column *column, const char *why, struct e
         error, time_units_has_failed(why) ? STATUS_NO_MEMORY : STATUS_VALIDATION,
         "Data does not match the schema. Column %.*s (%s) cannot take the value: %s%s.",
         (int)path.size, (const char *)path.data, column_type_text(column, type), why,
-        time_units_has_rejected(why) ? "; state the unit with --time-format" : "");
+        time_units_has_rejected(why) ? "; if all times share a unit, give --time-format" : "");
 }

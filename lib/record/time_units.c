@@ -131,7 +131,8 @@ static struct evidence weigh_count(int128 value)
     return (struct evidence){.unit = TIME_UNIT_NANOS};
 }
 
-/* False: the unit does not matter, because it is no Unix time, is 0, or is rejected in any unit. */
+/* False: the unit does not matter, because it is no Unix time, is rejected in any unit, or is 0, -1 or 1, which
+ * programs write for "none". */
 static bool weigh(struct bytes text, bool is_quoted, bool is_date, struct evidence *out)
 {
     enum { DATE_DIGITS = 8, MINUTE_DIGITS = 12 };
@@ -139,8 +140,8 @@ static bool weigh(struct bytes text, bool is_quoted, bool is_date, struct eviden
     int128 value = 0;
     int64_t us = 0;
     if ((text.size > 4 && text.data[4] == '-') || !numeral_read(text, &n) ||
-        !numeral_scale(&n, 0, &value, &(bool){false}) || value == 0 || value > INT64_MAX ||
-        value < -INT64_MAX) {
+        !numeral_scale(&n, 0, &value, &(bool){false}) || (value >= -1 && value <= 1) ||
+        value > INT64_MAX || value < -INT64_MAX) {
         return false;
     }
     size_t digits = n.whole.size;

@@ -124,18 +124,19 @@ static bool avro_name_branches(struct serde_compiler *c, struct serde_type *pare
 }
 
 /* A failure shows at the arena. */
-static void avro_read_aliases(struct serde_compiler *c, struct serde_field *field,
-                              const struct node *list)
+static const struct bytes *avro_read_aliases(struct serde_compiler *c, const struct node *owner,
+                                             uint32_t *count)
 {
+    const struct node *list = node_get(owner, "aliases");
     struct bytes *aliases =
         list != NULL ? arena_take(c->arena, (list->count + 1) * sizeof(*aliases)) : NULL;
     NODE_FOR_EACH(alias, aliases != NULL ? list : NULL)
     {
         if (alias->kind == NODE_STRING && alias->text.size > 0) {
-            aliases[field->alias_count++] = arena_copy(c->arena, alias->text);
+            aliases[(*count)++] = arena_copy(c->arena, alias->text);
         }
     }
-    field->aliases = aliases;
+    return aliases;
 }
 
 /* NOLINTBEGIN(misc-no-recursion): at most SERDE_TEXT_DEPTH_MAX deep */
@@ -165,7 +166,7 @@ static bool avro_read_fields(struct serde_compiler *c, struct serde_type *record
         for (uint32_t i = 0; type->kind == NODE_LIST && i < field->type->count; i++) {
             field->is_optional |= field->type->fields[i].type->kind == KIND_NULL;
         }
-        avro_read_aliases(c, field, node_get(node, "aliases"));
+        field->aliases = avro_read_aliases(c, node, &field->alias_count);
         field->fallback =
             fallback != NULL ? arena_copy(c->arena, fallback->source) : field->fallback;
     }
@@ -198,6 +199,7 @@ static bool avro_read_parts(struct serde_compiler *c, struct serde_type *type,
                             const struct node *schema, struct bytes space)
 {
     if (type->kind == KIND_RECORD || type->kind == KIND_ENUM) {
+        type->aliases = avro_read_aliases(c, schema, &type->alias_count);
         return type->kind == KIND_RECORD ? avro_read_fields(c, type, node_get(schema, "fields"))
                                          : avro_read_symbols(c, type, node_get(schema, "symbols"));
     }

@@ -11,7 +11,7 @@
 struct place {
     const struct serde_column *column;
     const char *path;
-    unsigned kinds;                    /* as in known_field */
+    unsigned kinds, unit;              /* as in known_field */
     const struct known_type *known;    /* of the records in it */
     const struct serde_type *siblings; /* the union of which it is a branch, or NULL */
 };
@@ -182,7 +182,9 @@ static void bind_absent(struct binder *b, const struct serde_type *record, struc
     const struct known_field *known =
         known_of_column(&b->version, row.known, column->name, column->is_exact);
     bool is_expected = column->is_optional || record->meaning != MEANS_ITSELF ||
-                       (b->version.format == SERDE_JSON && record->item != NULL);
+                       (b->version.format == SERDE_JSON && record->item != NULL) ||
+                       (known == NULL && row.path[0] == '\0' &&
+                        known_in_other_root(&b->version, row.known, row.column, column));
     for (uint32_t i = 0; row.siblings != NULL && i < row.siblings->count; i++) {
         is_expected |= field_named(row.siblings->fields[i].type, column) != NULL;
     }
@@ -215,6 +217,7 @@ static void bind_unread(struct binder *b, const struct serde_field *field, uint3
     }
     bool has_default =
         b->version.format == SERDE_AVRO && from != BIND_ITSELF &&
+        !known_is_new_root(&b->version, row.known) &&
         (field->fallback.size > 0 ? !serde_is(field->fallback, "null") : !field->is_optional);
     add_gap(b, has_default ? SERDE_GAP_UNREAD_DEFAULT : SERDE_GAP_UNREAD,
             path_to(b, row.path, name), row.path[0] != '\0' ? row.column : NULL, false);
@@ -249,6 +252,7 @@ static void bind_fields(struct binder *b, const struct serde_type *record, struc
             const struct place inner = {.column = column,
                                         .path = path_to(b, at.path, column->name),
                                         .kinds = known != NULL ? known->kinds : 0,
+                                        .unit = known != NULL ? known->unit : 0,
                                         .known = known != NULL ? known->type : NULL};
             bind_type(b, field->type, inner, part);
             part->from = (uint32_t)(field - record->fields);
@@ -370,9 +374,13 @@ static enum binding_step step_to_scalar(const struct binder *b, const struct ser
                                                                              : BIND_VALUE;
     }
     if (column == SERDE_COLUMN_NUMBER) {
-        bool is_time = (kind == KIND_INT32 || kind == KIND_INT64) && type->meaning != MEANS_ITSELF;
-        return is_time || (b->version.format == SERDE_PROTOBUF &&
-                           (kind == KIND_ENUM || kind == KIND_BOOLEAN))
+        if (type_time_unit(type) != 0) {
+            return at.unit == 0 || at.unit == type_time_unit(type) ? BIND_NUMBER : BIND_OTHER_UNIT;
+        }
+        if (kind == KIND_RECORD && type->meaning == MEANS_INSTANT) {
+            return BIND_MILLIS;
+        }
+        return b->version.format == SERDE_PROTOBUF && (kind == KIND_ENUM || kind == KIND_BOOLEAN)
                    ? BIND_NUMBER
                    : BIND_VALUE;
     }

@@ -8,13 +8,15 @@ enum binding_step {
     BIND_VALUE,    /* it is interpreted, and if it is nested it keeps its writer's shape */
     BIND_CONSTANT, /* the writer lacks it */
     BIND_NUMBER,   /* the integer that was written */
-    BIND_TEXT,     /* bytes as a string */
-    BIND_BYTES,    /* a string as bytes */
-    BIND_MISFIT,   /* any value but null is an error */
-    BIND_ROW,      /* a part for each column */
-    BIND_LIST,     /* one part, for the items of an array or the values of a map */
-    BIND_SINGLE,   /* an array of this one value, which is the only part */
-    BIND_UNION,    /* a part for each branch */
+    BIND_MILLIS,   /* Google's Timestamp as milliseconds since 1970 */
+    BIND_OTHER_UNIT, /* any value but null is an error: the column's numbers count another unit of time */
+    BIND_TEXT,       /* bytes as a string */
+    BIND_BYTES,  /* a string as bytes */
+    BIND_MISFIT, /* any value but null is an error */
+    BIND_ROW,    /* a part for each column */
+    BIND_LIST,   /* one part, for the items of an array or the values of a map */
+    BIND_SINGLE, /* an array of this one value, which is the only part */
+    BIND_UNION,  /* a part for each branch */
 };
 
 enum { BIND_ITSELF = UINT32_MAX };

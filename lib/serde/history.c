@@ -86,6 +86,16 @@ static struct known_type *add_type(struct serde_history *h, struct bytes scope, 
     return type;
 }
 
+static struct known_type *add_root(struct serde_history *h, struct bytes scope, struct bytes name)
+{
+    struct known_type *type = add_type(h, scope, name);
+    if (type != NULL && !type->is_root) {
+        type->is_root = true;
+        h->changes++;
+    }
+    return type;
+}
+
 static struct known_field *find_name(const struct known_type *type, struct bytes name, uint32_t tag)
 {
     struct known_field *field = type != NULL ? type->fields : NULL;
@@ -105,6 +115,7 @@ static void add_facts(struct serde_history *h, struct known_field *field,
         h->changes++;
     }
     raise_to(h, &field->kinds, field->kinds | facts->kinds);
+    raise_to(h, &field->unit, field->unit == 0 ? facts->unit : 0);
     if (field->fallback.size == 0 && facts->fallback.size > 0) {
         field->fallback = arena_copy(&h->arena, facts->fallback);
         h->changes++;
@@ -189,10 +200,18 @@ static uint32_t tag_of(const struct known_type *known, const struct serde_field 
                : 0;
 }
 
-/* A package may be renamed, but two messages of one topic have nothing in common. JSON Schema has no names. */
+/* A package may be renamed, and so may a record with an alias. Otherwise two types of one topic have nothing in
+ * common. JSON Schema has no names. */
 static struct bytes name_of_root(const struct known_version *version, const struct serde_type *root)
 {
-    return version->format == SERDE_JSON ? bytes_of_string("$") : serde_last_name(root->name);
+    const struct serde_history *h = version->history;
+    const struct bytes own = serde_last_name(root->name);
+    for (uint32_t i = 0; i < root->alias_count && !find_type(h, version->scope, own); i++) {
+        if (find_type(h, version->scope, serde_last_name(root->aliases[i])) != NULL) {
+            return serde_last_name(root->aliases[i]);
+        }
+    }
+    return version->format == SERDE_JSON ? bytes_of_string("$") : own;
 }
 
 struct known_type *known_root(const struct known_version *version, const struct serde_type *root)
@@ -291,6 +310,7 @@ static void learn_type(struct learning *l, const struct serde_type *type, unsign
     struct serde_history *h = l->version->history;
     struct known_field facts = {.first = KNOWN_NEVER};
     type = type_without_null(type);
+    facts.unit = type_time_unit(type);
     if (!is_branch && type->kind > KIND_NULL && type->kind != KIND_UNION) {
         facts.kinds = KNOWN_PLAIN | (type_is_scalar(type) ? KNOWN_SCALAR : 0U);
         facts.kinds <<= depth > 0 ? KNOWN_OF_ITEMS : 0;
@@ -378,7 +398,7 @@ bool known_learn(struct known_version *version, const struct framing *record,
         serde_history_pin(h);
     }
     if (root->kind == KIND_RECORD) {
-        plan_lesson(&l, root, add_type(h, version->scope, name_of_root(version, root)));
+        plan_lesson(&l, root, add_root(h, version->scope, name_of_root(version, root)));
     } else {
         const uint64_t changes = h->changes;
         const struct known_type *types = h->types;
@@ -394,8 +414,9 @@ bool known_learn(struct known_version *version, const struct framing *record,
 
 /* ---- text ----
  *
- * {"newest": 7, "pinned": 5, "uuids": "BASE64", "types": [["Order", FIELD, ...], ...]}. A field is
- * [name, tag, since, the name of its identity], and an identity goes on with [kinds, type, default, gone]. */
+ * {"newest": 7, "pinned": 5, "uuids": "BASE64", "types": [["Order", FIELD, ...], ...], "roots": ["Order"]}.
+ * A field is [name, tag, since, the name of its identity], and an identity goes on with
+ * [kinds, type, default, gone, unit]. */
 
 static void write_field(const struct known_field *field, struct json *json)
 {
@@ -410,6 +431,7 @@ static void write_field(const struct known_field *field, struct json *json)
         json_text(json, NULL, field->type != NULL ? field->type->name : bytes_of("", 0));
         json_text(json, NULL, field->fallback);
         json_number(json, NULL, field->gone);
+        json_number(json, NULL, field->unit);
     }
     json_array_end(json);
 }
@@ -431,6 +453,13 @@ enum status serde_history_write(const struct serde_history *history, struct buf 
         json_array_end(&json);
     }
     json_array_end(&json);
+    json_array_begin(&json, "roots");
+    for (const struct known_type *type = history->types; type != NULL; type = type->next) {
+        if (type->is_root) {
+            json_text(&json, NULL, type->name);
+        }
+    }
+    json_array_end(&json);
     json_object_end(&json);
     *out = json.out;
     return json.failed ? STATUS_NO_MEMORY : STATUS_OK;
@@ -446,7 +475,7 @@ static uint32_t number_in(struct bytes text)
 
 static void merge_field(struct serde_history *h, struct known_type *type, const struct node *list)
 {
-    enum { NAME, TAG, SINCE, SAME, KINDS, TYPE, FALLBACK, GONE, PARTS };
+    enum { NAME, TAG, SINCE, SAME, KINDS, TYPE, FALLBACK, GONE, UNIT, PARTS };
     struct bytes part[PARTS] = {{0}};
     const struct node *node = list->first;
     for (size_t i = 0; i < PARTS && node != NULL; i++, node = node->next) {
@@ -462,6 +491,7 @@ static void merge_field(struct serde_history *h, struct known_type *type, const 
             .first = KNOWN_NEVER,
             .gone = number_in(part[GONE]),
             .kinds = number_in(part[KINDS]),
+            .unit = number_in(part[UNIT]),
             .type = part[TYPE].size > 0 ? add_type(h, bytes_of("", 0), part[TYPE]) : NULL};
         if (part[FALLBACK].size > 0 && !scan_value(&json, &facts.fallback)) {
             facts.fallback.size = 0;
@@ -498,6 +528,10 @@ enum status serde_history_merge(struct serde_history *history, struct bytes text
         for (const struct node *field = name ? name->next : NULL; field; field = field->next) {
             merge_field(history, type, field);
         }
+    }
+    NODE_FOR_EACH(name, node_get(tree, "roots"))
+    {
+        (void)add_root(history, bytes_of("", 0), name->text);
     }
     return history->arena.failed ? STATUS_NO_MEMORY : STATUS_OK;
 }

@@ -1,7 +1,7 @@
 /* The inside of a history. Private to this folder. */
 #pragma once
 
-#include "lib/serde/history.h"
+#include "lib/serde/resolve.h"
 #include "lib/serde/types.h"
 
 /* What a field has been in some version. */
@@ -27,6 +27,7 @@ struct known_field {
     uint32_t gone;  /* the first later version without it; 0: there is none */
     uint32_t met;   /* the version that was last learned with it; this is not stored */
     unsigned kinds;
+    unsigned unit;           /* type_time_unit() of the version that was first learned with one */
     struct bytes fallback;   /* its default as serde_decode() writes values, or empty */
     struct known_type *type; /* of the records in it, even if their type is renamed; or NULL */
 };
@@ -37,6 +38,7 @@ struct known_type {
     struct bytes name; /* with the scope */
     struct known_field *fields, **end;
     bool has_positions; /* its numbers do not identify its fields */
+    bool is_root;       /* whole records have had this type */
 };
 
 /* The same for all names of a field. */
@@ -61,6 +63,14 @@ static inline bool type_is_scalar(const struct serde_type *type)
             (type->meaning != MEANS_ITS_FIELD || type->logical->column == NULL));
 }
 
+/* Of an integer that counts time: 1 for days, 4 for milliseconds, 7 for microseconds. Otherwise 0. */
+static inline unsigned type_time_unit(const struct serde_type *type)
+{
+    return (type->kind == KIND_INT32 || type->kind == KIND_INT64) && type->meaning != MEANS_ITSELF
+               ? type->logical->digits + 1
+               : 0;
+}
+
 /* A record's type that is learned, and what resolves it. */
 struct known_version {
     struct serde_history *history;
@@ -83,3 +93,12 @@ struct known_field *known_of_field(const struct known_type *type, const struct s
 struct known_field *known_of_column(const struct known_version *version,
                                     const struct known_type *type, struct bytes name,
                                     bool is_exact);
+
+/* roots.c */
+
+/* Whether the record may lack a column because another type of the topic's records has it, as `Shipped` lacks
+ * the `amount` of `Placed`. `type` is the record's own, and `row` has the column. */
+bool known_in_other_root(const struct known_version *version, const struct known_type *type,
+                         const struct serde_column *row, const struct serde_column *column);
+/* Whether this is the earliest version of a type in a topic that has other types. */
+bool known_is_new_root(const struct known_version *version, const struct known_type *type);

@@ -259,6 +259,20 @@ static bool apply_step(struct serde_output *o, const struct binding *binding,
     case BIND_NUMBER:
         value->kind = SERDE_INTEGER;
         return true;
+    case BIND_MILLIS:
+        if (!value_interpret(o, value)) {
+            return false;
+        }
+        if (value->kind == SERDE_TIMESTAMP) {
+            const int64_t ms = value->seconds * 1000 + value->nanos / 1000000;
+            *value =
+                (struct serde_value){.kind = SERDE_INTEGER, .type = binding->shape, .integer = ms};
+        }
+        return true;
+    case BIND_OTHER_UNIT:
+        return output_fail(
+            o, STATUS_INVALID,
+            "has changed its unit of time: declare its column as a time, not a number");
     case BIND_TEXT:
         value->kind = SERDE_STRING;
         return utf8_is_valid(value->bytes) ||

@@ -83,7 +83,9 @@ struct serde_type {
     uint32_t count;
     uint32_t size; /* of a fixed */
     int32_t precision, scale;
-    struct serde_type *item; /* an array's element, or a map's value */
+    struct serde_type *item;     /* an array's element, or a map's value */
+    const struct bytes *aliases; /* Avro's */
+    uint32_t alias_count;
 
     /* Protobuf's: */
     enum serde_wire wire;

@@ -190,6 +190,17 @@ def test_a_break_waits_for_the_operator(bin_dir):
         assert sum(metric(cluster, "weir_put_saved_bytes_total")) > before
 
 
+def test_deliveries_whose_times_get_one_unit_are_listed(bin_dir, tmp_path):
+    with Cluster(programs_of(releases()[-1]), controllers=1, deliveries=0, analysts=0, archivists=0) as cluster:
+        cluster.create("people", 1)
+        cluster.run("weirctl", "delivery", "target", "create", "lake", "--folder", str(tmp_path))
+        for name, options in {"guessed": ["who struct<born:timestamp>"], "stated": ["born timestamp", "--time-format", "millis"], "none": ["n int"]}.items():
+            cluster.run("weirctl", "delivery", "create", name, "--stream", "people", "--target", "lake", "--prefix", f"{name}/", "--columns", *options)
+        cluster.upgrade(bin_dir, finishes=False)
+        listed = wait_for("the list", 30, lambda: json.loads(cluster.run("weirctl", "upgrade", "check", "--json", check=False).stdout).get("breaks"))
+        assert [(row["code"], row["name"]) for row in listed] == [("time_units", "guessed")]
+
+
 @pytest.mark.cluster(controllers=1, controller_settings=["hold-upgrade=true"])
 def test_a_new_cluster_is_not_held(own_cluster):
     wait_for("it writes today's formats", 30,

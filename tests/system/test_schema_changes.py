@@ -210,3 +210,14 @@ def test_a_table_that_becomes_a_folder_gets_json(flow):
     flow.rig.ctl("target", "create", place, "--folder", str(flow.rig.lake / flow.name))
     flow.counts(1)
     assert flow.lines() == [{"id": 1}]
+
+
+def test_another_type_of_record_is_no_rename(flow, stored):
+    placed, shipped = flow.registry.add(record("Placed", id="long", who="string")), flow.registry.add(record("Shipped", id="long", carrier="string"))
+    flow.put(placed + avro(1, "a"))
+    flow.deliver("directory")
+    flow.counts(1)
+    flow.put(shipped + avro(2, "b"))
+    flow.counts(2)
+    assert stored("iceberg") == [{"id": 1, "who": "a"}, {"id": 2, "carrier": "b"}]
+    assert outdated(flow) == ""

@@ -151,11 +151,25 @@ def test_flinks_and_ksqldbs_numbers_for_times(sql, registry):
     header = proto(registry, "enum S { A = 0; B = 1; } message M { S s = 1; google.protobuf.Timestamp at = 2; }")
     topic = sql.topic(("k", header + b"\x08\1\x12\2\x08\5"))
     assert sql.rows(flink(topic, "s INT, `at` ROW<seconds BIGINT, nanos INT>", PROTOBUF) + "SELECT s, `at`.seconds FROM t") == [(1, 5)]
+    assert sql.rows(ksqldb(topic, "`at` BIGINT", "VALUE_FORMAT = 'PROTOBUF'") + "SELECT * FROM t") == [(5000,)]
 
     fields = [{"field": "id", "type": "int32"}, {"field": "born", "type": "int32", "name": "io.debezium.time.Date"}]
     topic = sql.topic(("k", {"schema": {"fields": [{"field": "after", "fields": fields}]}, "payload": {"op": "c", "after": {"id": 1, "born": 19000}}}))
     for kind, born in ("INT", 19000), ("DATE", "2022-01-08"):
         assert sql.rows(flink(topic, f"id INT, born {kind}, PRIMARY KEY (id) NOT ENFORCED", "'format' = 'debezium-json'") + "SELECT * FROM t") == [(1, born)]
+
+
+def test_several_types_of_records_raise_no_alarm(sql, registry):
+    """The application meets the newer type first, and so does not know `amount` yet."""
+    placed, shipped = registry.add(avro_record("Placed", id="long", amount="long")), registry.add(avro_record("Shipped", id="long", kg="long"))
+    topic = sql.topic()
+    name = sql.start(flink(topic, "id BIGINT, amount BIGINT", AVRO) + ALERTS)
+    sql.produce(topic, ("k", shipped + avro(1, 500)))
+    wait_for("health names the column", 20, lambda: 'column "amount"' in finding(sql, name))
+    sql.produce(topic, ("k", placed + avro(2, 500)), ("k", shipped + avro(3, 500)))
+    assert sql.written(name, 1) == [{"id": 2}]
+    wait_for("health is content", 20, lambda: finding(sql, name) == "")
+    assert "no field" not in sql.query(flink(topic, "amount BIGINT, kg BIGINT", AVRO) + "SELECT * FROM t")[1]
 
 
 def test_a_renamed_field_of_a_key_still_deletes(sql, registry):

@@ -75,6 +75,7 @@ struct live_schemas {
     uint64_t unmatched_until_ms;              /* steady */
     size_t awaited_input;   /* from 1: no version of its schema has the column yet; 0: it had */
     uint32_t awaited_after; /* history.newest at that time */
+    struct schema_id awaited_by; /* the schema that lacked it */
 };
 
 struct outputs;

@@ -78,6 +78,7 @@ static void note_unmatched_column(struct live *live, size_t input, const struct 
     s->unmatched_until_ms = clock_steady_ms() + MS_HOUR;
     s->awaited_input = gap->kind == SERDE_GAP_UNKNOWN ? input + 1 : 0;
     s->awaited_after = s->history.newest;
+    s->awaited_by = *id;
 }
 
 /* A record's key and value. One without a schema has no `known`. */
@@ -86,7 +87,8 @@ struct framed_parts {
     const struct known_schema *known[FRAMING_KEY + 1];
 };
 
-/* An application may be started before its producers add a field. That is no trouble once they have. */
+/* An application may be started before its producers add a field, or send the type of record that has it. That
+ * is no trouble once they have. */
 static void resolve_part(struct live *live, size_t input, const struct framed_parts *parts,
                          enum framing_part part, const struct serde_gap **out_gap)
 {
@@ -95,8 +97,10 @@ static void resolve_part(struct live *live, size_t input, const struct framed_pa
     const struct serde_gap *gap = record_resolve(
         s->resolvers[input], part, known ? known->schema : NULL, &parts->framing[part]);
     *out_gap = gap && gap->kind < SERDE_GAP_UNREAD ? gap : NULL;
-    if (s->awaited_input == input + 1 && s->history.newest > s->awaited_after && !*out_gap &&
-        part == FRAMING_VALUE && record_has_row(s->resolvers[input])) {
+    if (s->awaited_input == input + 1 && !*out_gap && part == FRAMING_VALUE &&
+        record_has_row(s->resolvers[input]) &&
+        (s->history.newest > s->awaited_after ||
+         schema_id_equal(&s->awaited_by, &parts->framing[part].id))) {
         s->unmatched[0] = '\0';
         s->has_unmatched = false;
         s->awaited_input = 0;

@@ -337,8 +337,8 @@ static void report_stall(struct run *run, int64_t time_ms)
     if ((!is_stalled || !run->is_stalled) && run->counts.waiting[0] == '\0') {
         const char *warning = is_stalled ? "" : repeats_warning(run->runner);
         warning = warning[0] != '\0' ? warning : tally_left_out_warning(run->runner);
+        warning = run->counts.unmatched[0] != '\0' ? run->counts.unmatched : warning;
         const char *advice = run->snapshot_trouble[0] != '\0' ? run->snapshot_trouble : warning;
-        advice = !is_stalled && run->counts.unmatched[0] != '\0' ? run->counts.unmatched : advice;
         if (!is_stalled && advice[0] == '\0' && keeps_stale_rows(plan, text)) {
             advice = text;
         }

@@ -78,6 +78,9 @@ static void add_edge_delivery(struct controller *c, const char *name, const stru
                               struct breaks *found)
 {
     struct db_stream source;
+    if (spec->into[0] == '\0') {
+        return;
+    }
     const Weir__StreamAttributes *a =
         db_stream_find(c->db, spec->source, &source) ? watch_attributes(c->watch, source.id) : NULL;
     if (spec->metadata[0] != '\0') {
@@ -93,22 +96,46 @@ static void add_edge_delivery(struct controller *c, const char *name, const stru
     }
 }
 
-void edge_delivery_breaks(struct controller *c, struct breaks *found)
+static void check_deliveries(struct controller *c, struct breaks *found,
+                             void (*check)(struct controller *c, const char *name,
+                                           const struct spec *spec, struct breaks *found))
 {
     struct spec *spec = arena_take(found->arena, sizeof(*spec));
     Weir__Definition *row = spec == NULL ? NULL : db_definition_next(c->db, SPEC_KIND, "");
     while (row != NULL && strcmp(row->kind, SPEC_KIND) == 0) {
         AUTO(buf_release) struct buf body = {0};
         if (db_definition_body_get(c->db, row->id, row->version, &body) &&
-            spec_parse(buf_bytes(&body), spec, &(struct error){0}) == STATUS_OK &&
-            spec->into[0] != '\0') {
-            add_edge_delivery(c, row->name, spec, found);
+            spec_parse(buf_bytes(&body), spec, &(struct error){0}) == STATUS_OK) {
+            check(c, row->name, spec, found);
         }
         Weir__Definition *next = db_definition_next(c->db, SPEC_KIND, row->name);
         weir__definition__free_unpacked(row, NULL);
         row = next;
     }
     weir__definition__free_unpacked(row, NULL);
+}
+
+void edge_delivery_breaks(struct controller *c, struct breaks *found)
+{
+    check_deliveries(c, found, add_edge_delivery);
+}
+
+static void add_time_units(struct controller *c, const char *name, const struct spec *spec,
+                           struct breaks *found)
+{
+    (void)c;
+    if (spec_has_unstated_times(spec)) {
+        breaks_add(
+            found, "delivery", name,
+            "each of its time columns will keep to the unit of its next Unix time, and reject "
+            "numbers of another unit or in doubt, such as milliseconds before 1973. Times in text "
+            "are not affected. If all its times share a unit, give it --time-format");
+    }
+}
+
+void time_units_breaks(struct controller *c, struct breaks *found)
+{
+    check_deliveries(c, found, add_time_units);
 }
 
 void github_trust_breaks(struct controller *c, struct breaks *found)

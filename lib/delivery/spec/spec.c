@@ -168,6 +168,20 @@ struct column_options spec_column_options(const struct spec *spec)
                                    .is_debezium = spec->input == INPUT_DEBEZIUM};
 }
 
+bool spec_has_unstated_times(const struct spec *spec)
+{
+    AUTO(columns_release) struct columns columns = {0};
+    bool has = false;
+    if (spec->infers_columns || spec->time_formats[0] != '\0' || spec->columns[0] == '\0' ||
+        spec_columns(spec, &columns, &(struct error){0}) != STATUS_OK) {
+        return false;
+    }
+    for (size_t i = 0; i < columns.total; i++) {
+        has |= columns.all[i]->type == COLUMN_TIMESTAMP || columns.all[i]->type == COLUMN_DATE;
+    }
+    return has;
+}
+
 enum status spec_columns(const struct spec *spec, struct columns *out, struct error *error)
 {
     const struct column_options options = spec_column_options(spec);

@@ -209,6 +209,8 @@ struct column_options;
 
 /* How its records are read into columns. It borrows from the definition. */
 struct column_options spec_column_options(const struct spec *spec);
+/* Whether the user has declared a column of dates or timestamps, and no format for it. */
+bool spec_has_unstated_times(const struct spec *spec);
 /* The definition's columns, which it has. As columns_parse(). */
 NODISCARD enum status spec_columns(const struct spec *spec, struct columns *out,
                                    struct error *error);

@@ -274,3 +274,51 @@ RESOLVE_TEST(unread_fields_are_kept_and_stated_beside_the_readers_names)
     assert_string_equal(resolution->stated->columns.data,
                         "pay struct<last4:int,iban:int>, n bigint");
 }
+
+static void avro_named(uint32_t id, const char *head, const char *fields)
+{
+    compile(id, SERDE_AVRO,
+            arena_format(&arena, "{`type`:`record`,%s,`fields`:[%s]}", head, fields));
+}
+
+RESOLVE_TEST(a_type_may_lack_the_columns_of_another_type_of_its_topic)
+{
+    COLUMNS(COLUMN("amount", NUMBER), COLUMN("zip", NUMBER));
+    avro(
+        1,
+        "{`name`:`amount`,`type`:`int`},"
+        "{`name`:`to`,`type`:{`type`:`record`,`name`:`To`,`fields`:[{`name`:`zip`,`type`:`int`}]}}");
+    avro_named(2, "`name`:`Shipped`", "{`name`:`kg`,`type`:`int`}");
+    avro_named(3, "`name`:`Purchase`,`aliases`:[`Order`]", "{`name`:`cents`,`type`:`int`}");
+    assert_string_equal(row_of(1, "02 04"), "{`amount`:1} zip: unknown");
+    restart();
+    assert_string_equal(row_of(2, "02"), "{} zip: unknown");
+    assert_string_equal(row_of(3, "02"), "{} amount: dropped zip: unknown");
+}
+
+RESOLVE_TEST(a_message_that_may_be_a_renamed_one_is_no_other_type)
+{
+    COLUMNS(COLUMN("amount", NUMBER), COLUMN("kg", NUMBER));
+    protobuf(1, "message Order {int32 id=1; int32 who=2; int32 amount=3;}");
+    protobuf(2, "message Shipped {int32 id=1; int32 who=2; int32 kg=3;}");
+    protobuf(3, "message Viewed {int32 id=1; int32 page=2; int32 ms=3;}");
+    protobuf(4, "message Purchase {int32 id=1; int32 who=2; int32 cents=3;}");
+    assert_string_equal(row_of(1, "1805"), "{`amount`:5} kg: unknown");
+    assert_string_equal(row_of(2, "1806"), "{`kg`:6}");
+    assert_string_equal(row_of(1, "1805"), "{`amount`:5}");
+    assert_string_equal(row_of(3, "1807"), "{}");
+    assert_non_null(strstr(row_of(4, "1808"), "amount: unknown"));
+}
+
+RESOLVE_TEST(a_column_of_numbers_keeps_its_unit_of_time)
+{
+    COLUMNS(COLUMN("at", NUMBER));
+    avro(1, "{`name`:`at`,`type`:{`type`:`long`,`logicalType`:`timestamp-millis`}}");
+    avro(2, "{`name`:`at`,`type`:{`type`:`long`,`logicalType`:`timestamp-micros`}}");
+    assert_string_equal(row_of(1, "02"), "{`at`:1}");
+    restart();
+    assert_non_null(strstr(row_of(2, "d00f"), "field at has changed its unit of time"));
+    assert_string_equal(row_of(1, "02"), "{`at`:1}");
+    COLUMNS(COLUMN("at", SCALAR));
+    assert_string_equal(row_of(2, "d00f"), "{`at`:`1970-01-01T00:00:00.001Z`}");
+}
