@@ -142,7 +142,13 @@ static bool takes_as_branch(const struct binder *b, const struct serde_type *typ
 
 /* ---- rows ---- */
 
-/* A default has the spelling of the version that first had it. If the field has been both a string and
+/* Whether a column of bytes takes the field's strings as they are. Debezium may write bytes in base64. */
+static bool promotes_to_bytes(const struct binder *b, unsigned kinds)
+{
+    return !b->reads_events || (kinds & KNOWN_BYTES) != 0;
+}
+
+/* A default has the spelling of the version that first had it. After a promotion between a string and
  * bytes, the column may need the other one: "A7" or "X'4137'". */
 static struct bytes default_for(const struct binder *b, const struct known_field *known,
                                 const struct serde_column *column)
@@ -151,8 +157,9 @@ static struct bytes default_for(const struct binder *b, const struct known_field
         column = column->children;
     }
     bool wants_bytes = column->kind == SERDE_COLUMN_BINARY;
-    if ((~known->kinds & (KNOWN_TEXT | KNOWN_BYTES)) != 0 ||
-        (!wants_bytes && column->kind != SERDE_COLUMN_TEXT)) {
+    if ((known->kinds & KNOWN_TEXT) == 0 ||
+        !(wants_bytes ? promotes_to_bytes(b, known->kinds)
+                      : column->kind == SERDE_COLUMN_TEXT && (known->kinds & KNOWN_BYTES) != 0)) {
         return known->fallback;
     }
     AUTO(json_release) struct json out = {.compact = true};
@@ -387,7 +394,7 @@ static enum binding_step step_to_scalar(const struct binder *b, const struct ser
     if (column == SERDE_COLUMN_TEXT && kind == KIND_BYTES && type->meaning == MEANS_ITSELF) {
         return at.kinds & KNOWN_TEXT ? BIND_TEXT : BIND_VALUE;
     }
-    return column == SERDE_COLUMN_BINARY && kind == KIND_STRING && (at.kinds & KNOWN_BYTES) != 0
+    return column == SERDE_COLUMN_BINARY && kind == KIND_STRING && promotes_to_bytes(b, at.kinds)
                ? BIND_BYTES
                : BIND_VALUE;
 }

@@ -32,7 +32,7 @@ struct binding {
 
 struct binder {
     struct known_version version;
-    bool keeps_unread;
+    bool keeps_unread, reads_events;
     struct arena *arena;                  /* of the bindings and the gaps; a failure shows here */
     const struct serde_gap **columns_end; /* within the list: behind the gaps of columns */
     const struct serde_gap **gaps_end;    /* NULL: they are not wanted */

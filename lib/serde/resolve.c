@@ -101,7 +101,8 @@ static enum status resolve_anew(struct serde_resolver *resolver, const struct se
     const struct serde_reader *reader = &resolver->reader;
     const struct serde_type *top = type_without_null(type);
     struct binder b = {.version = {reader->history, reader->scope, schema->format, 0},
-                       .keeps_unread = reader->keeps_unread};
+                       .keeps_unread = reader->keeps_unread,
+                       .reads_events = reader->reads_events};
     struct resolved *r = known_learn(&b.version, record, top) ? malloc(sizeof(*r)) : NULL;
     if (r == NULL) {
         return error_set(error, STATUS_NO_MEMORY, "out of memory");

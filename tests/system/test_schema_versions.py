@@ -139,7 +139,7 @@ def test_sql_and_iceberg_read_what_the_libraries_read(rig, cluster, admin, regis
         return len(results()) >= len(run.records)
 
     run.put([0] * RECORDS)
-    old = run.source(as_at_first).replace("BYTES", "STRING")  # BYTES takes a string for base64 until a version has bytes there
+    old = run.source(as_at_first)
     (text := tmp_path / "old.sql").write_text(f"{old} CREATE STREAM o WITH ('stream' = '{out}') AS SELECT * FROM s;")
     cluster.run("weirctl", "sql", "create", name, str(text))
     rig.ctl("create", name, "--stream", name, "--registry", "schemas", "--target", "directory", "--table", f"n.{name}", "--interval", "200ms")

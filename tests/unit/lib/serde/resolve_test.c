@@ -229,6 +229,15 @@ RESOLVE_TEST(a_row_of_branches_takes_a_union_and_a_plain_value)
     assert_string_equal(row_of(1, "0261"), "{`v`:{`string`:`a`,`long`:null}}");
 }
 
+RESOLVE_TEST(a_string_is_its_bytes_although_no_version_has_bytes)
+{
+    COLUMNS(COLUMN("a", BINARY), COLUMN("b", BINARY));
+    avro(1, "{`name`:`a`,`type`:`string`}");
+    avro(2, "{`name`:`a`,`type`:`string`},{`name`:`b`,`type`:`string`,`default`:`B8`}");
+    assert_string_equal(row_of(2, "04 4137 02 43"), "{`a`:`X'4137'`,`b`:`X'43'`}");
+    assert_string_equal(row_of(1, "04 4137"), "{`a`:`X'4137'`,`b`:`X'4238'`}");
+}
+
 RESOLVE_TEST(strings_and_bytes_are_promoted_and_a_field_may_become_repeated)
 {
     COLUMNS(COLUMN("s", TEXT), COLUMN("b", BINARY), NESTED("r", ARRAY, COLUMN("", TEXT)));
