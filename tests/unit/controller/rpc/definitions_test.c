@@ -107,6 +107,68 @@ TEST_IN(rig_setup, rig_teardown, orders_are_deleted_with_their_delivery)
     }
 }
 
+static void become(struct rig *rig, const char *role, const char *who)
+{
+    rig_part(rig);
+    net_tls_close(rig->user_tls);
+    rig->user_tls = certs_tls(&rig->certs, CLUSTER_ONE, role, who);
+    rig_meet(rig);
+}
+
+static enum status update_memory(struct rig *rig, char *application, size_t secret_count)
+{
+    static uint8_t request[16] = {0, 1};
+    static char memory[] = "delivery-units", key[] = "key";
+    Weir__DefinitionSecret secret = WEIR__DEFINITION_SECRET__INIT, *secrets = &secret;
+    Weir__Definition definition = WEIR__DEFINITION__INIT;
+    Weir__DefinitionControl control = WEIR__DEFINITION_CONTROL__INIT;
+    secret.name = key;
+    secret.value = bytes(key);
+    definition.kind = memory;
+    definition.name = name;
+    definition.body = bytes(body_2);
+    definition.secrets = &secrets;
+    definition.n_secrets = secret_count;
+    control.action = WEIR__DEFINITION_CONTROL__ACTION__UPDATE;
+    control.definition = &definition;
+    control.application = application;
+    request[0]++;
+    control.request = (ProtobufCBinaryData){.data = request, .len = sizeof(request)};
+    return rig_call(rig, RPC_DEFINITION_CONTROL, &control.base);
+}
+
+TEST_IN(rig_setup, rig_teardown, a_worker_stores_only_what_it_has_learned_for_a_flow_that_exists)
+{
+    static const Weir__DefinitionControl__Action create = WEIR__DEFINITION_CONTROL__ACTION__CREATE;
+    static const Weir__DefinitionControl__Action others[] = {
+        WEIR__DEFINITION_CONTROL__ACTION__PAUSE, WEIR__DEFINITION_CONTROL__ACTION__REWIND,
+        WEIR__DEFINITION_CONTROL__ACTION__DELETE};
+    static char none[] = "", application[] = "billing";
+    struct rig *rig = *state;
+    assert_int_equal(call(rig, create, body_1, 0, 0), STATUS_OK);
+    become(rig, "worker", "delivery-1");
+    assert_int_equal(call_for_kind(rig, create, "delivery-schemas"), STATUS_OK);
+    assert_int_equal(call_for_kind(rig, create, "delivery-units"), STATUS_OK);
+    assert_int_equal(update_memory(rig, none, 0), STATUS_OK);
+
+    assert_int_equal(update_memory(rig, application, 0), STATUS_DENIED);
+    assert_int_equal(update_memory(rig, none, 1), STATUS_DENIED);
+    for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++) {
+        assert_int_equal(call_for_kind(rig, others[i], "delivery-units"), STATUS_DENIED);
+    }
+    assert_int_equal(call_for_kind(rig, create, "sql-schemas"), STATUS_DENIED); /* no owner */
+    assert_int_equal(call_for_kind(rig, create, "delivery-redrive"), STATUS_DENIED);
+    assert_int_equal(call(rig, WEIR__DEFINITION_CONTROL__ACTION__UPDATE, body_2, 0, 0),
+                     STATUS_DENIED);
+
+    become(rig, "admin", "admin");
+    assert_int_equal(call(rig, WEIR__DEFINITION_CONTROL__ACTION__DELETE, NULL, 0, 0), STATUS_OK);
+    become(rig, "worker", "delivery-1");
+    assert_int_equal(call_for_kind(rig, WEIR__DEFINITION_CONTROL__ACTION__GET, "delivery-units"),
+                     STATUS_NOT_FOUND);
+    assert_int_equal(call_for_kind(rig, create, "delivery-units"), STATUS_DENIED);
+}
+
 /* Lists, with a report when `of` is not 0. */
 static Weir__DefinitionReply *list(struct rig *rig, uint64_t since, uint64_t of)
 {
