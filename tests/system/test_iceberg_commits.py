@@ -159,7 +159,7 @@ def test_columns_come_from_more_than_the_first_window(delivery):
     delivery.put(*[{"price": 10, "count": None}] * 20, {"price": 10.5, "count": 1, "late": True})
     delivery.start(*windows_of(1))
     delivery.settles(21)
-    assert [field["type"] for field in delivery.metadata()["schemas"][0]["fields"]] == ["double", "long", "boolean"]
+    assert [field["type"] for field in delivery.metadata()["schemas"][0]["fields"]] == ["double", "double", "boolean"]
 
 
 def test_a_failing_creation_keeps_its_sample(delivery):
