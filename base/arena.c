@@ -31,16 +31,9 @@ static struct arena_chunk *chunk_new(struct arena *arena, size_t size)
 }
 
 /* Large pieces get a chunk of their own, behind the newest: what is left of that stays in use. */
-static uint8_t *take(struct arena *arena, size_t size, size_t align)
+__attribute__((noinline)) static uint8_t *take_from_new_chunk(struct arena *arena, size_t size)
 {
     struct arena_chunk *newest = arena->chunks;
-    if (newest) {
-        size_t at = (newest->used + align - 1) & ~(align - 1);
-        if (at <= newest->size && size <= newest->size - at) {
-            newest->used = at + size;
-            return newest->data + at;
-        }
-    }
     bool large = size > LARGE_BYTES;
     struct arena_chunk *chunk = chunk_new(arena, large ? size : CHUNK_BYTES);
     if (!chunk) {
@@ -55,6 +48,19 @@ static uint8_t *take(struct arena *arena, size_t size, size_t align)
         arena->chunks = chunk;
     }
     return chunk->data;
+}
+
+static inline uint8_t *take(struct arena *arena, size_t size, size_t align)
+{
+    struct arena_chunk *newest = arena->chunks;
+    if (newest) {
+        size_t at = (newest->used + align - 1) & ~(align - 1);
+        if (at <= newest->size && size <= newest->size - at) {
+            newest->used = at + size;
+            return newest->data + at;
+        }
+    }
+    return take_from_new_chunk(arena, size);
 }
 
 void *arena_take(struct arena *arena, size_t size)
@@ -136,8 +142,10 @@ void arena_reuse(struct arena *arena)
         arena_release(arena);
         return;
     }
-    arena->chunks = kept->next;
-    arena_release(arena);
+    if (kept->next != NULL || arena->failed) {
+        arena->chunks = kept->next;
+        arena_release(arena);
+    }
     *kept = (struct arena_chunk){.size = CHUNK_BYTES};
     arena->chunks = kept;
     arena->taken = sizeof(*kept) + CHUNK_BYTES;

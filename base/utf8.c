@@ -30,10 +30,11 @@ size_t utf8_valid(struct bytes text)
     size_t at = 0;
     while (at < text.size) {
         uint64_t eight;
-        if (text.size - at >= sizeof eight) {
-            memcpy(&eight, text.data + at, sizeof eight);
+        if (text.size >= sizeof eight) { /* the last eight bytes may overlap those before */
+            const size_t from = text.size - at >= sizeof eight ? at : text.size - sizeof eight;
+            memcpy(&eight, text.data + from, sizeof eight);
             if (!(eight & 0x8080808080808080u)) {
-                at += sizeof eight;
+                at = from + sizeof eight;
                 continue;
             }
         }

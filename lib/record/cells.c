@@ -31,6 +31,7 @@ struct stray {
  * that from where the scanner stops. */
 struct reading {
     const struct row_reader *reader;
+    const struct cell *given;
     struct json_reader json;
     struct error *error;
     size_t cells;
@@ -300,6 +301,9 @@ static enum status read_map(struct reading *r, const struct column *column, stru
 static enum status read_rival(struct reading *r, const struct column *field,
                               const struct scan_string *name, struct cell *cell)
 {
+    if (*cell->member == *CELL_GIVEN) {
+        return add_stray(r, field->parent, NULL, name, &r->json);
+    }
     struct json_reader earlier = r->json;
     struct scan_string earlier_name;
     earlier.at = cell->member;
@@ -443,6 +447,9 @@ static enum status read_struct(struct reading *r, const struct column *column, u
     size_t next = 0;
     cell->count = column->child_count;
     enum status status = new_cells(r, cell->count, &cell->first);
+    for (size_t i = 0; r->given && !column->parent && status == STATUS_OK && i < cell->count; i++) {
+        cell->first[i] = !r->is_deletion || r->reader->is_key[i] ? r->given[i] : (struct cell){0};
+    }
     for (bool more = !json_take(&r->json, closer); more && status == STATUS_OK;) {
         if (closer == '}') {
             status = read_member(r, column, cell->first, &next);
@@ -555,8 +562,8 @@ static enum status reject(struct bytes text, enum status why, size_t *out_size, 
     return error_set(error, STATUS_INVALID, "The record is not valid JSON at byte %zu.", at + 1);
 }
 
-enum status row_read(struct row_reader *reader, struct bytes *record, struct row *out,
-                     struct error *error)
+enum status row_read_rest(struct row_reader *reader, const struct cell *given, struct bytes *record,
+                          struct row *out, struct error *error)
 {
     CHECK(reader->columns->count > 0);
     struct bytes text = scan_trimmed(*record);
@@ -564,7 +571,8 @@ enum status row_read(struct row_reader *reader, struct bytes *record, struct row
         return STATUS_NOT_FOUND;
     }
     arena_reuse(&reader->arena);
-    struct reading r = {.reader = reader, .json = scan_of(text, &reader->arena), .error = error};
+    struct reading r = {
+        .reader = reader, .given = given, .json = scan_of(text, &reader->arena), .error = error};
     struct cell row = {0};
     enum status status = read_row(&r, &row);
     size_t size = (size_t)(r.json.at - text.data);
@@ -576,10 +584,9 @@ enum status row_read(struct row_reader *reader, struct bytes *record, struct row
                        (status == STATUS_OK || status == STATUS_VALIDATION) &&
                        change_is_deletion(object);
     if ((status == STATUS_VALIDATION && duplicates_erase(&object, &reader->arena)) || is_deletion) {
-        r = (struct reading){.reader = reader,
-                             .json = scan_of(object, &reader->arena),
-                             .error = error,
-                             .is_deletion = is_deletion};
+        r = (struct reading){.reader = reader, .given = given, .error = error};
+        r.json = scan_of(object, &reader->arena);
+        r.is_deletion = is_deletion;
         status = read_row(&r, &row);
     }
     if (status == STATUS_OK && (reader->unmatched != NULL || reader->on_stray != NULL)) {

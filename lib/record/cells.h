@@ -58,14 +58,25 @@ struct row {
     bool is_deletion;         /* only with `is_key`; the other cells are then null */
 };
 
+/* The `member` of a cell that was made without JSON. */
+#define CELL_GIVEN ((const uint8_t *)"")
+
+/* row_read() for an object that has only the rest of a row. `given` has a cell for each top-level column,
+ * which is zeroed if the object is to fill it. It may be NULL. */
+NODISCARD enum status row_read_rest(struct row_reader *reader, const struct cell *given,
+                                    struct bytes *record, struct row *out, struct error *error);
+
 /* Reads the first object of *record and cuts it off, also when it is rejected.
  *
  * NOT_FOUND   only blanks are left
  * INVALID     it is not a JSON object; *error says where
  * VALIDATION  a value does not fit its column; *error names both
  * NO_MEMORY   also if time_units_has_failed(), since the row must then be read again */
-NODISCARD enum status row_read(struct row_reader *reader, struct bytes *record, struct row *out,
-                               struct error *error);
+NODISCARD static inline enum status row_read(struct row_reader *reader, struct bytes *record,
+                                             struct row *out, struct error *error)
+{
+    return row_read_rest(reader, NULL, record, out, error);
+}
 
 /* Reads cell->text as a value of the column, which is not nested, and sets the cell. An empty text
  * leaves it null, except in a string or binary column. Returns NULL, or why it does not fit (a static

@@ -66,7 +66,6 @@ static inline const struct serde_field *avro_take_choice(struct avro_decoder *d,
 static bool avro_read_nested(struct avro_decoder *d, const struct serde_type *type,
                              struct serde_value *out);
 
-/* *out is null before. */
 __attribute__((always_inline)) static inline bool avro_read_value(struct avro_decoder *d,
                                                                   const struct serde_type *type,
                                                                   struct serde_value *out)
@@ -80,7 +79,7 @@ __attribute__((always_inline)) static inline bool avro_read_value(struct avro_de
         }
         type = choice->type;
     }
-    out->type = type;
+    *out = (struct serde_value){.type = type};
     switch ((unsigned)type->kind) {
     case KIND_NULL:
         return true;
@@ -123,15 +122,19 @@ __attribute__((always_inline)) static inline bool avro_read_value(struct avro_de
 static bool avro_read_record(struct avro_decoder *d, const struct serde_type *type,
                              struct serde_value *out)
 {
-    struct serde_value *items = output_values(d->out, type->count);
-    out->items = items;
+    struct serde_value *item = output_take(d->out, type->count);
+    if (item == NULL) {
+        return false;
+    }
+    out->items = item;
     out->count = type->count;
-    for (uint32_t i = 0; items != NULL && i < type->count; i++) {
-        if (!avro_read_value(d, type->fields[i].type, &items[i])) {
-            return output_fail_in(d->out, &type->fields[i]);
+    for (const struct serde_field *field = type->fields, *end = field + type->count; field < end;
+         field++) {
+        if (!avro_read_value(d, field->type, item++)) {
+            return output_fail_in(d->out, field);
         }
     }
-    return items != NULL;
+    return true;
 }
 
 static bool avro_read_branch(struct avro_decoder *d, const struct serde_type *type,
@@ -296,7 +299,6 @@ bool avro_decode(struct serde_output *o, const struct serde_type *type, enum fra
                  struct bytes payload, struct serde_value *out)
 {
     struct avro_decoder d = {.out = o, .in = reader_of(payload)};
-    *out = (struct serde_value){0};
     /* Confluent's serializers leave out the length if the whole schema is "bytes". */
     if (framing == FRAMING_CONFLUENT && type->kind == KIND_BYTES && type->meaning == MEANS_ITSELF) {
         *out = (struct serde_value){.kind = SERDE_BYTES, .type = type, .bytes = payload};

@@ -337,8 +337,8 @@ static void learn_type(struct learning *l, const struct serde_type *type, unsign
 /* NOLINTEND(misc-no-recursion) */
 
 /* An invalid default is none. */
-static void learn_default(const struct known_version *version, const struct serde_field *field,
-                          struct known_field *known)
+static void learn_default(const struct known_version *version, const struct serde_type *record,
+                          const struct serde_field *field, struct known_field *known)
 {
     enum { DEFAULT_VALUES_MAX = 4096, DEFAULT_BYTES_MAX = 64 * 1024 };
     AUTO(arena_release) struct arena arena = {.limit = ARENA_REQUEST_LIMIT};
@@ -349,8 +349,9 @@ static void learn_default(const struct known_version *version, const struct serd
                              .buf = &json,
                              .size_max = DEFAULT_BYTES_MAX,
                              .cause = cause};
-    struct serde_value value =
-        version->format == SERDE_PROTOBUF ? protobuf_default(field) : (struct serde_value){0};
+    struct serde_value value = version->format == SERDE_PROTOBUF
+                                   ? record->defaults[field - record->fields]
+                                   : (struct serde_value){0};
     bool has_default = version->format == SERDE_AVRO && field->fallback.size > 0
                            ? avro_decode_default(&o, field, &value)
                            : field->is_optional || version->format != SERDE_AVRO;
@@ -375,7 +376,7 @@ static void learn_fields(struct learning *l, struct lesson lesson)
             learn_type(l, field->type, 0, known, false);
         }
         if (known != NULL && known->fallback.size == 0) {
-            learn_default(l->version, field, known);
+            learn_default(l->version, lesson.type, field, known);
         }
     }
     const struct known_field lack = {.first = KNOWN_NEVER, .gone = l->version->rank};

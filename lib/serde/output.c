@@ -53,18 +53,14 @@ enum status output_report(const struct serde_output *o, const char *language, st
                      (int)utf8_cut(bytes_of_string(path), PATH_SHOWN).size, path, o->cause);
 }
 
-struct serde_value *output_values(struct serde_output *o, size_t count)
+void output_refuse_values(struct serde_output *o, size_t count)
 {
-    if (count > o->values_left) {
-        (void)output_fail(o, STATUS_TOO_LARGE,
-                          "has too many values: the limit is 512 Ki and 32 for each byte of the "
-                          "record, and at most %d Mi",
-                          SERDE_VALUES_MAX >> 20);
-        return NULL;
-    }
-    o->values_left -= count;
-    struct serde_value *values = arena_take(o->arena, (count + (count == 0)) * sizeof(*values));
-    return values != NULL || output_lacks_memory(o) ? values : NULL;
+    (void)(count <= o->values_left
+               ? output_lacks_memory(o)
+               : output_fail(o, STATUS_TOO_LARGE,
+                             "has too many values: the limit is 512 Ki and 32 for each byte of the "
+                             "record, and at most %d Mi",
+                             SERDE_VALUES_MAX >> 20));
 }
 
 struct serde_value *output_next_item(struct serde_output *o, struct serde_value *list, size_t more)
@@ -74,7 +70,7 @@ struct serde_value *output_next_item(struct serde_output *o, struct serde_value 
         o->values_left += list->count; /* they move */
         size_t capacity = min_u64(list->count + max_u64(more, list->count), o->values_left);
         capacity = max_u64(capacity, list->count + 1);
-        if ((items = output_values(o, capacity)) == NULL) {
+        if ((items = output_take(o, capacity)) == NULL) {
             return NULL;
         }
         if (list->count > 0) {
@@ -83,6 +79,7 @@ struct serde_value *output_next_item(struct serde_output *o, struct serde_value 
         list->items = items;
         list->scale = (int32_t)capacity;
     }
+    items[list->count] = (struct serde_value){0};
     return &items[list->count++];
 }
 
@@ -164,9 +161,9 @@ bool output_integer(struct serde_output *o, int64_t number)
            output_ends_at(o, put_scaled(output_cursor(o), number < 0, magnitude_of(number), 0));
 }
 
-/* For the usual magnitudes; otherwise NULL. The number is mantissa / 2^shift. It is rounded to more and
- * more decimal places, until the error is below half the distance to its neighbours. */
-static char *put_usual_real(char *to, double number, bool is_float)
+/* The number is mantissa / 2^shift. It is rounded to more and more decimal places, until the error is below
+ * half the distance to its neighbours. */
+unsigned serde_shortest_digits(double number, bool is_float, int64_t *out)
 {
     enum { PLACES_MAX = 22, SHIFT_MAX = 100 };
     uint64_t bits = 0;
@@ -174,7 +171,7 @@ static char *put_usual_real(char *to, double number, bool is_float)
     const uint64_t one = UINT64_C(1) << 52, fraction = bits & (one - 1);
     const int unused = is_float ? 29 : 0, shift = 1075 - (int)(bits >> 52 & 0x7ff) - unused;
     if (shift <= 0 || shift > SHIFT_MAX) {
-        return NULL;
+        return 0;
     }
     uint128 scaled = (one | fraction) >> unused, distance = 1;
     const uint128 half = (uint128)1 << (shift - 1), mask = 2 * half - 1;
@@ -186,10 +183,11 @@ static char *put_usual_real(char *to, double number, bool is_float)
         if ((fraction == 0 ? 4 * error : 2 * error) < distance) {
             uint64_t digits = (uint64_t)(scaled >> shift);
             digits += below > half || (below == half && digits % 2 == 1);
-            return put_scaled(to, number < 0, digits, places);
+            *out = number < 0 ? -(int64_t)digits : (int64_t)digits;
+            return places;
         }
     }
-    return NULL;
+    return 0;
 }
 
 bool output_real(struct serde_output *o, double number, bool is_float)
@@ -205,7 +203,10 @@ bool output_real(struct serde_output *o, double number, bool is_float)
     if (!output_room(o, SCALAR_ROOM)) {
         return false;
     }
-    char *to = output_cursor(o), *end = put_usual_real(to, number, is_float);
+    int64_t scaled = 0;
+    const unsigned places = serde_shortest_digits(number, is_float, &scaled);
+    char *to = output_cursor(o);
+    char *end = places > 0 ? put_scaled(to, number < 0, magnitude_of(scaled), places) : NULL;
     for (int digits = is_float ? 6 : 15; end == NULL; digits++) {
         int size = snprintf(to, SCALAR_ROOM, "%.*g", digits, number);
         if (digits == 17 || (is_float ? (double)strtof(to, NULL) : strtod(to, NULL)) == number) {

@@ -32,9 +32,25 @@ bool output_lacks_memory(struct serde_output *o);
 /* Such as: the Avro record's field items.price is cut off. `language` may be "". */
 enum status output_report(const struct serde_output *o, const char *language, struct error *error);
 
-/* Null values. NULL after a failure. */
-struct serde_value *output_values(struct serde_output *o, size_t count);
-/* Room for one more item of a list, whose capacity is in `scale`; for about `more`, if it must grow. */
+/* Private to output_take(). */
+void output_refuse_values(struct serde_output *o, size_t count) __attribute__((cold));
+
+/* Values that are not initialized. NULL after a failure. */
+static inline struct serde_value *output_take(struct serde_output *o, size_t count)
+{
+    const size_t slack = _Alignof(struct serde_value) - 1;
+    uint8_t *room = count <= o->values_left
+                        ? arena_take_bytes(o->arena, count * sizeof(struct serde_value) + slack)
+                        : NULL;
+    if (room == NULL) {
+        output_refuse_values(o, count);
+        return NULL;
+    }
+    o->values_left -= count;
+    return (void *)(room + (-(uintptr_t)room & slack));
+}
+
+/* One more item of a list, which is null. The list's capacity is in `scale`, and grows by about `more`. */
 struct serde_value *output_next_item(struct serde_output *o, struct serde_value *list, size_t more);
 
 /* Private to output_room(). */
@@ -131,8 +147,8 @@ bool avro_decode_default(struct serde_output *o, const struct serde_field *field
                          struct serde_value *out);
 bool protobuf_decode(struct serde_output *o, const struct serde_type *message, struct bytes payload,
                      struct serde_value *out);
-/* What a field is if the record lacks it. */
-struct serde_value protobuf_default(const struct serde_field *field);
+/* Sets `defaults` and `plain_tag`, once the types of its fields are known. */
+void protobuf_prepare(struct serde_type *message);
 /* Or an enum's symbol. NULL: there is none. */
 const struct serde_field *protobuf_field(const struct serde_type *type, int64_t number);
 bool json_schema_decode(struct serde_output *o, const struct serde_schema *schema,

@@ -21,10 +21,11 @@ __attribute__((always_inline)) static inline struct wire_value wire_take(struct 
                                                                          unsigned wire)
 {
     struct wire_value value = {.wire = wire};
-    value.number = wire == WIRE_32 ? 4 : wire == WIRE_64 ? 8 : reader_varint(in);
     if (wire == WIRE_VARINT) {
+        value.number = reader_varint(in);
         return value;
     }
+    value.number = wire == WIRE_BYTES ? reader_varint(in) : wire == WIRE_32 ? 4 : 8;
     if (value.number > in->rest.size ||
         (wire != WIRE_BYTES && wire != WIRE_32 && wire != WIRE_64)) {
         in->failed = true;
@@ -64,9 +65,6 @@ const struct serde_field *protobuf_field(const struct serde_type *type, int64_t 
 
 static inline bool wire_fits(struct serde_output *o, const struct serde_type *type, unsigned wire)
 {
-    if (wire == type->wire && type->kind != KIND_ARRAY && type->kind != KIND_UNDEFINED) {
-        return true;
-    }
     bool is_packed = type->kind == KIND_ARRAY && wire == WIRE_BYTES;
     type = type->kind == KIND_ARRAY ? type->item : type;
     if (type->kind == KIND_UNDEFINED) {
@@ -115,10 +113,19 @@ static inline struct serde_value wire_zero(const struct serde_type *type)
     return wire_scalar(type, (struct wire_value){.bytes = bytes_of("", 0)});
 }
 
-struct serde_value protobuf_default(const struct serde_field *field)
+void protobuf_prepare(struct serde_type *message)
 {
-    return field->is_optional || field->type->kind == KIND_RECORD ? (struct serde_value){0}
-                                                                  : wire_zero(field->type);
+    for (uint32_t i = 0; i < message->count; i++) {
+        struct serde_field *field = &message->fields[i];
+        const struct serde_type *type = field->type;
+        if (!field->is_optional && type->kind != KIND_RECORD) {
+            message->defaults[i] = wire_zero(type);
+        }
+        if (type->kind != KIND_UNDEFINED && field->oneof == 0 &&
+            (type->kind < KIND_ARRAY || (type->kind == KIND_RECORD && type->wire == WIRE_BYTES))) {
+            field->plain_tag = (uint32_t)field->number << 3 | type->wire;
+        }
+    }
 }
 
 /* NOLINTBEGIN(misc-no-recursion): at most SERDE_DEPTH_MAX deep */
@@ -200,44 +207,68 @@ __attribute__((always_inline)) static inline bool wire_read_field(struct serde_o
     return is_good;
 }
 
-/* Merges into *message, which may be null. */
+/* Any field, from behind its tag. Returns what follows it, which has no `data` after a failure. */
+__attribute__((noinline)) static struct bytes wire_read_any(struct serde_output *o,
+                                                            const struct serde_type *type,
+                                                            uint64_t tag, struct bytes rest,
+                                                            struct serde_value *items)
+{
+    const uint64_t at = (tag >> 3) - 1;
+    const struct serde_field *field =
+        at < type->count && (uint64_t)type->fields[at].number == at + 1
+            ? &type->fields[at]
+            : protobuf_field(type, (int64_t)(tag >> 3));
+    struct reader in = reader_of(rest);
+    struct wire_value from = {.wire = WIRE_GROUP};
+    if ((tag & 7) == WIRE_GROUP) {
+        struct bytes group;
+        in = wire_take_group(in, &group);
+        from.bytes = group;
+    } else {
+        from = wire_take(&in, tag & 7);
+    }
+    if (in.failed || tag >> 3 == 0
+            ? wire_is_cut_off(o)
+            : field == NULL || (wire_fits(o, field->type, from.wire) &&
+                                wire_read_field(o, type, field, from, items))) {
+        return in.rest;
+    }
+    (void)(field != NULL && output_fail_in(o, field));
+    return bytes_of(NULL, 0);
+}
+
+/* Merges into *message, which may be null. Most fields are plain, and at the places of their numbers. */
 static bool wire_read_message(struct serde_output *o, const struct serde_type *type,
                               struct bytes bytes, struct serde_value *message)
 {
     struct serde_value *items = (struct serde_value *)(uintptr_t)message->items;
-    const bool is_new = items == NULL;
-    if (!output_descend(o) ||
-        (is_new && (items = output_values(o, type->count + type->oneofs)) == NULL)) {
+    if (!output_descend(o)) {
         return false;
+    }
+    if (items == NULL) {
+        if ((items = output_take(o, type->count + type->oneofs)) == NULL) {
+            return false;
+        }
+        memcpy(items, type->defaults, (type->count + type->oneofs) * sizeof(*items));
     }
     *message = (struct serde_value){
         .kind = SERDE_UNREAD, .type = type, .items = items, .count = type->count};
     for (struct reader in = reader_of(bytes); in.rest.size > 0;) {
-        const uint64_t tag = reader_varint(&in);
-        const uint64_t at = (tag >> 3) - 1; /* where most fields are */
-        const struct serde_field *field =
-            at < type->count && (uint64_t)type->fields[at].number == at + 1
-                ? &type->fields[at]
-                : protobuf_field(type, (int64_t)(tag >> 3));
-        struct bytes group = {0};
-        if ((tag & 7) == WIRE_GROUP) {
-            in = wire_take_group(in, &group);
-        }
-        const struct wire_value from = (tag & 7) == WIRE_GROUP
-                                           ? (struct wire_value){WIRE_GROUP, 0, group}
-                                           : wire_take(&in, tag & 7);
-        if (in.failed || tag >> 3 == 0) {
-            (void)wire_is_cut_off(o);
-            return field != NULL && output_fail_in(o, field);
-        }
-        if (field != NULL && !(wire_fits(o, field->type, from.wire) &&
-                               wire_read_field(o, type, field, from, items))) {
-            return output_fail_in(o, field);
-        }
-    }
-    for (uint32_t i = 0; is_new && i < type->count; i++) {
-        if (items[i].kind == SERDE_NULL) {
-            items[i] = protobuf_default(&type->fields[i]);
+        const uint64_t tag = reader_varint(&in), at = (tag >> 3) - 1;
+        if (at < type->count && type->fields[at].plain_tag == tag) {
+            const struct serde_type *inner = type->fields[at].type;
+            const struct wire_value from = wire_take(&in, tag & 7);
+            if (in.failed) {
+                return wire_is_cut_off(o) || output_fail_in(o, &type->fields[at]);
+            }
+            if (inner->kind != KIND_RECORD) {
+                items[at] = wire_scalar(inner, from);
+            } else if (!wire_read_message(o, inner, from.bytes, &items[at])) {
+                return output_fail_in(o, &type->fields[at]);
+            }
+        } else if ((in = reader_of(wire_read_any(o, type, tag, in.rest, items))).rest.data ==
+                   NULL) {
+            return false;
         }
     }
     o->depth--;

@@ -59,8 +59,9 @@ static struct serde_type *take_apicurio_name(const struct serde_schema *schema,
     return type;
 }
 
-struct serde_type *protobuf_message(const struct serde_schema *schema,
-                                    const struct framing *framing, struct bytes *payload)
+__attribute__((noinline)) static struct serde_type *any_message(const struct serde_schema *schema,
+                                                                const struct framing *framing,
+                                                                struct bytes *payload)
 {
     bool is_in_header = framing->header != NULL;
     bool may_have_name =
@@ -81,4 +82,16 @@ struct serde_type *protobuf_message(const struct serde_schema *schema,
         framing->kind == FRAMING_GLUE ? glue_message(schema, &in) : confluent_message(schema, &in);
     *payload = is_in_header ? *payload : in.rest;
     return in.failed ? NULL : type;
+}
+
+/* Nearly always it is the first one, in Confluent's prefix. */
+struct serde_type *protobuf_message(const struct serde_schema *schema,
+                                    const struct framing *framing, struct bytes *payload)
+{
+    if (framing->kind != FRAMING_CONFLUENT || framing->header != NULL || payload->size == 0 ||
+        payload->data[0] != 0) {
+        return any_message(schema, framing, payload);
+    }
+    *payload = bytes_of(payload->data + 1, payload->size - 1);
+    return schema->root->first_inner;
 }

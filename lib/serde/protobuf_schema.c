@@ -5,6 +5,7 @@
 #include "base/array.h"
 #include "base/cleanup.h"
 #include "base/text.h"
+#include "lib/serde/output.h"
 #include "lib/serde/protobuf_descriptor.h"
 #include "lib/serde/protobuf_text.h"
 #include "lib/serde/types.h"
@@ -185,7 +186,9 @@ static bool protobuf_end_type(struct protobuf_parser *p, const struct protobuf_b
     struct serde_type *type = body->type;
     type->fields = arena_take(p->c->arena, (body->count + 1) * sizeof(*type->fields));
     type->sorted = arena_take(p->c->arena, (body->count + 1) * sizeof(*type->sorted));
-    if (type->fields == NULL || type->sorted == NULL) {
+    const size_t items = type->kind == KIND_ENUM ? 0 : body->count + type->oneofs;
+    type->defaults = arena_take(p->c->arena, (items + 1) * sizeof(*type->defaults));
+    if (type->fields == NULL || type->sorted == NULL || type->defaults == NULL) {
         return compiler_lacks_memory(p->c);
     }
     for (; type->count < body->count; type->count++) {
@@ -530,6 +533,7 @@ static void protobuf_link(struct serde_compiler *c, const struct serde_types *me
                 list->item = list->entry->fields[1].type;
             }
         }
+        protobuf_prepare(messages->type[i]);
     }
     array_sort(c->schema->messages.type, c->schema->messages.count, sizeof(struct serde_type *),
                compare_type_names);

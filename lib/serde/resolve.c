@@ -94,9 +94,11 @@ static void bind_event(struct binder *b, const struct serde_type *type,
     }
 }
 
-static enum status resolve_anew(struct serde_resolver *resolver, const struct serde_schema *schema,
-                                const struct serde_type *type, const struct framing *record,
-                                struct error *error)
+__attribute__((noinline)) static enum status resolve_anew(struct serde_resolver *resolver,
+                                                          const struct serde_schema *schema,
+                                                          const struct serde_type *type,
+                                                          const struct framing *record,
+                                                          struct error *error)
 {
     const struct serde_reader *reader = &resolver->reader;
     const struct serde_type *top = type_without_null(type);
@@ -209,7 +211,7 @@ __attribute__((always_inline)) static inline bool apply(struct serde_output *o,
 static bool apply_row(struct serde_output *o, const struct binding *binding,
                       struct serde_value *value)
 {
-    struct serde_value *items = output_values(o, binding->count);
+    struct serde_value *items = output_take(o, binding->count);
     const struct binding *part = binding->parts,
                          *end = items != NULL ? part + binding->count : part;
     const struct serde_value *source = value->items;
@@ -235,7 +237,7 @@ static bool apply_list(struct serde_output *o, const struct binding *binding,
     static const struct binding key = {.step = BIND_VALUE};
     const bool is_single = binding->step == BIND_SINGLE, is_map = binding->shape->kind == KIND_MAP;
     const size_t count = is_single ? 1 : value->count;
-    struct serde_value *items = output_values(o, count);
+    struct serde_value *items = output_take(o, count);
     for (size_t i = 0; items != NULL && i < count; i++) {
         items[i] = is_single ? *value : value->items[i];
         if (!apply(o, is_map && i % 2 == 0 ? &key : binding->parts, &items[i])) {

@@ -1,4 +1,5 @@
 /* From the values of a record to the cells of a row. */
+#include <math.h>
 #include <stdlib.h>
 
 #include "base/check.h"
@@ -86,6 +87,7 @@ void serde_table_free(struct serde_table *t)
         serde_history_release(&t->history);
         arena_release(&t->tree);
         arena_release(&t->arena);
+        buf_release(&t->digits);
         free(t);
     }
 }
@@ -128,7 +130,7 @@ enum status serde_table_read(struct serde_table *t, uint32_t writer, struct byte
     return explain_failure(t, status, &why, error);
 }
 
-/* ---- cells: false means that the row needs row_read() ---- */
+/* ---- cells: false leaves the value to row_read_rest() ---- */
 
 static bool take_integer(const struct column *column, int64_t number, struct cell *cell)
 {
@@ -190,9 +192,12 @@ static inline bool take_value(struct serde_table *t, const struct column *column
     case COLUMN_BIGINT:
         return kind == SERDE_INTEGER && take_integer(column, value->integer, cell);
     case COLUMN_FLOAT:
-    case COLUMN_DOUBLE:
         cell->real = value->real;
-        return kind == SERDE_FLOAT || (kind == SERDE_DOUBLE && column->type == COLUMN_DOUBLE);
+        return kind == SERDE_FLOAT;
+    case COLUMN_DOUBLE: /* any integer of 15 digits is exact */
+        cell->real = kind == SERDE_INTEGER ? (double)value->integer : value->real;
+        return kind == SERDE_FLOAT || kind == SERDE_DOUBLE ||
+               (kind == SERDE_INTEGER && fabs(cell->real) < 1e15);
     case COLUMN_DECIMAL:
         return take_decimal(column, value, cell);
     case COLUMN_STRING:
@@ -264,20 +269,59 @@ static void widen_floats(const struct column *column, const struct serde_value *
 
 /* NOLINTEND(misc-no-recursion) */
 
-const struct cell *serde_table_cells(struct serde_table *t, bool has_keys)
+/* A database is sent the digits of a number, and the JSON of a nested value. */
+static bool take_for_database(struct serde_table *t, const struct column *column,
+                              const struct serde_value *value, struct cell *cell)
 {
-    struct cell row = {0};
-    t->cells = 0;
-    t->has_keys = has_keys;
-    if (t->row.value.kind != SERDE_ROW || t->row.is_deletion ||
-        !take_nested(t, t->columns->all[0], &t->row.value, &row)) {
-        return NULL;
+    cell->text = bytes_of("", 0);
+    if (column_is_nested(column) || !take_value(t, column, value, cell)) {
+        return false;
     }
-    const struct cell *marker =
-        t->deleted != NULL ? &row.first[t->deleted - t->columns->column] : NULL;
-    bool deletes = marker != NULL && marker->is_set &&
-                   (marker->is_quoted ? change_text_deletes(marker->text) : marker->number != 0);
-    return deletes ? NULL : row.first;
+    if (!column_is_number(column)) {
+        return true;
+    }
+    widen_floats(column, value);
+    t->digits.size = 0;
+    return serde_value_json(value, &t->digits, &(struct error){0}) == STATUS_OK &&
+           (cell->text = arena_copy(&t->arena, buf_bytes(&t->digits))).data != NULL;
+}
+
+struct cell *serde_table_cells(struct serde_table *t, const struct row_reader *reader,
+                               bool *out_is_whole)
+{
+    const size_t count = t->columns->count;
+    /* They are in our arena. */
+    struct serde_value *values = (struct serde_value *)(uintptr_t)t->row.value.items;
+    struct cell *cells =
+        t->row.value.kind == SERDE_ROW ? arena_take(&t->arena, count * sizeof(*cells)) : NULL;
+    bool is_whole = cells != NULL && !t->row.is_deletion;
+    t->cells = count;
+    t->has_keys = reader->is_key != NULL;
+    for (size_t i = 0; cells != NULL && i < count; i++) {
+        const struct column *column = &t->columns->column[i];
+        if (values[i].kind == SERDE_NULL) {
+            cells[i].member = values[i].is_absent ? NULL : CELL_GIVEN;
+            is_whole &= !t->has_keys || !reader->is_key[i];
+        } else if (column != t->deleted &&
+                   (reader->keeps_nested ? take_for_database(t, column, &values[i], &cells[i])
+                                         : take_value(t, column, &values[i], &cells[i]))) {
+            cells[i].member = CELL_GIVEN;
+        } else {
+            cells[i] = (struct cell){0};
+            is_whole = false;
+        }
+    }
+    for (size_t i = count; is_whole && i < t->row.value.count; i++) {
+        is_whole = values[i].kind == SERDE_NULL;
+    }
+    cells = t->cells <= ROW_CELLS_MAX ? cells : NULL;
+    for (size_t i = 0; cells != NULL && i < count; i++) {
+        if (cells[i].is_set) {
+            values[i] = (struct serde_value){.is_absent = true};
+        }
+    }
+    *out_is_whole = is_whole && cells != NULL;
+    return cells;
 }
 
 enum status serde_table_json(struct serde_table *t, struct buf *out, struct error *error)

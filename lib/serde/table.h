@@ -5,6 +5,7 @@
  * number of its writer. Pure; one thread at a time, except that complete writers may be shared. */
 #pragma once
 
+#include "lib/record/cells.h"
 #include "lib/record/evolve.h"
 #include "lib/serde/history.h"
 
@@ -62,10 +63,12 @@ void serde_table_free(struct serde_table *table); /* NULL is fine */
 NODISCARD enum status serde_table_read(struct serde_table *table, uint32_t writer,
                                        struct bytes data, struct error *error);
 
-/* The cells of that record, one for each column. NULL: it needs row_read(), which then gets
- * serde_table_json(). That is so for a deletion, for a field without a column, for a value of another type
- * than its column, and with `has_keys` for what may be Debezium's placeholder. */
-const struct cell *serde_table_cells(struct serde_table *table, bool has_keys);
+/* Moves that record's values into cells, one for each of the reader's columns. NULL: none was moved. Unless
+ * *out_is_whole, row_read_rest() completes the row from serde_table_json(), which has what is left: the marker
+ * of a deletion, a field without a column, a default, a value of another type than its column, what may be
+ * Debezium's placeholder, and with `keeps_nested` a nested value. */
+struct cell *serde_table_cells(struct serde_table *table, const struct row_reader *reader,
+                               bool *out_is_whole);
 
 /* Appends that record as a change (lib/record/change.h) with the columns' names. As serde_table_read(). */
 NODISCARD enum status serde_table_json(struct serde_table *table, struct buf *out,

@@ -69,8 +69,9 @@ struct serde_field {
     const struct bytes *aliases; /* Avro's */
     uint32_t alias_count;
     bool is_optional;
-    int32_t number; /* Protobuf's */
-    uint32_t oneof; /* ditto: counted from 1 in its message; 0: it is in none */
+    int32_t number;     /* Protobuf's */
+    uint32_t oneof;     /* ditto: counted from 1 in its message; 0: it is in none */
+    uint32_t plain_tag; /* ditto: its tag; 0 for a list, a map or a field of a oneof */
 };
 
 struct serde_type {
@@ -91,6 +92,7 @@ struct serde_type {
     enum serde_wire wire;
     bool is_zigzag, is_map_entry;
     uint32_t oneofs;
+    struct serde_value *defaults;             /* the items of an empty message */
     struct serde_type *entry;                 /* of a map: a message of the key and the value */
     struct serde_type *first_inner, *sibling; /* messages, in the order of their declaration */
 

@@ -52,7 +52,11 @@ struct serde_value {
 /* *out is the decimal times 10^scale. False: it takes more than 128 bits. */
 bool serde_value_decimal(const struct serde_value *value, int128 *out);
 
+/* The shortest decimal that gives the float or double back, as in its JSON: 0.1f is *out = 1 with one place.
+ * Returns the places, or 0 for zero and for a number that is very small, very large or not finite. */
+unsigned serde_shortest_digits(double number, bool is_float, int64_t *out);
+
 /* Appends any value as serde_decode() would, with its failures. A row has the names of the reader's columns,
- * and leaves out what is_absent. This is the way for every pair of a value and a column that a reader has no shortcut for. */
+ * and leaves out what is_absent. It serves each pair of a value and a column that has no shortcut. */
 NODISCARD enum status serde_value_json(const struct serde_value *value, struct buf *out,
                                        struct error *error);

@@ -25,6 +25,7 @@ struct serde_table {
     struct framing record;
     struct serde_row row; /* null: only serde_decode() reads it */
     struct arena arena;
+    struct buf digits;
     size_t cells;
     bool has_keys;
 };

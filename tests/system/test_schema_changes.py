@@ -221,3 +221,19 @@ def test_another_type_of_record_is_no_rename(flow, stored):
     flow.counts(2)
     assert stored("iceberg") == [{"id": 1, "who": "a"}, {"id": 2, "carrier": "b"}]
     assert outdated(flow) == ""
+
+
+def test_a_database_gets_typed_values_beside_those_that_need_json(flow, database):
+    """`at` is a plain long, `extra` has no column, and the schema lacks `land`. The table refuses the second row."""
+    database.run(f"CREATE TABLE {flow.name} (id bigint PRIMARY KEY, n int CHECK (n > 0), price numeric, rate float8, at timestamptz, "
+                 "note text DEFAULT 'none', land text DEFAULT 'DE', k text, _rest jsonb)")
+    row = flow.registry.add(record("Order", id="long", n="int", price={"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": 2},
+                                   rate="double", at="long", note=["null", "string"], k="string", extra="string"))
+    flow.put(*((b"key", row + avro(number, n, b"\x07\xcf", 0.1, 1769940000250, 0, "own", "x")) for number, n in ((1, 5), (2, -5))))
+    flow.deliver("db", "--columns", "id bigint, n int, price decimal(9,2), rate double, at timestamp, note string, land string, k string, _rest string",
+                 "--metadata", "k=key", "--unique-keys", "id", "--backup", "lake")
+    flow.counts(1, rejected=1)
+    assert database.rows(f"SELECT id, n, price::text, rate, at = '2026-02-01 10:00:00.25Z' AS at, note, land, k, _rest FROM {flow.name}") == [
+        {"id": 1, "n": 5, "price": "19.99", "rate": 0.1, "at": True, "note": None, "land": "DE", "k": "key", "_rest": {"extra": "x"}}]
+    assert [json.loads(data) for data in flow.errors()] == [
+        {"id": 2, "n": -5, "price": 19.99, "rate": 0.1, "at": 1769940000250, "note": None, "extra": "x", "k": "key"}]

@@ -1,5 +1,6 @@
 """SQL resolves each version of a schema against its columns."""
 import json
+import struct
 
 import pytest
 from test_sql_topics import TEN, Sql, flink, ksqldb
@@ -129,11 +130,13 @@ def test_aliases_defaults_and_branches_at_every_depth(sql, registry):
 def test_values_are_those_of_the_same_record_in_json(sql, registry):
     decimal = {"type": "bytes", "logicalType": "decimal", "precision": 10, "scale": 2}
     header = registry.add(avro_record("V", n="long", x="double", d=decimal, s="string", b="boolean",
-                                      at={"type": "long", "logicalType": "timestamp-micros"}, on={"type": "int", "logicalType": "date"}))
+                                      at={"type": "long", "logicalType": "timestamp-micros"}, on={"type": "int", "logicalType": "date"}, f="float"))
     values = [(7, 1.5, 1050, "12", True, TEN * 1000 + 999, 19000), (-2**40, 1e300, -5, "x", False, -1, -1), (2**62, 3.0, 99999, "", True, 0, 0)]
-    binary = sql.topic(*[("k", header + avro(n, x, d.to_bytes(3, "big", signed=True), *rest)) for n, x, d, *rest in values])
+    binary = sql.topic(*[("k", header + avro(n, x, d.to_bytes(3, "big", signed=True), *rest) + struct.pack("<f", f))
+                         for (n, x, d, *rest), f in zip(values, (0.1, -1234.567, 0.0), strict=True)])
     text = sql.topic(*[("k", line.encode()) for line in sql.cluster.run("weir", "get", binary, "--registry", "schemas").stdout.splitlines()])
-    for name, types in {"n": "INT|DOUBLE|DECIMAL(5,1)|STRING", "x": "DOUBLE|BIGINT", "d": "DECIMAL(5,3)|DECIMAL(9,1)|DOUBLE", "s": "INT|VARCHAR(1)",
+    for name, types in {"n": "INT|TINYINT|DOUBLE|DECIMAL(5,1)|DECIMAL(38,2)|STRING", "x": "DOUBLE|BIGINT|DECIMAL(9,2)", "f": "FLOAT|DECIMAL(9,2)|INT",
+                        "d": "DECIMAL(5,3)|DECIMAL(9,1)|DOUBLE", "s": "INT|VARCHAR(1)",
                         "b": "BOOLEAN", "at": "TIMESTAMP|DATE", "on": "DATE|TIMESTAMP"}.items():
         for kind in types.split("|"):
             rows = [sql.query(flink(topic, f"`{name}` {kind}", options) + "SELECT * FROM t")[0]

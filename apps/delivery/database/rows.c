@@ -6,8 +6,6 @@
 #include <stdlib.h>
 
 #include "apps/delivery/database/time_array.h"
-#include "apps/delivery/record/convert.h"
-#include "apps/delivery/record/decoded.h"
 #include "apps/delivery/record/tombstone.h"
 #include "base/array.h"
 #include "base/cleanup.h"
@@ -501,16 +499,18 @@ static bool holds_verbatim_key(const struct columns *columns, const struct rows 
     return true;
 }
 
-/* Any number of objects, one after another. */
+/* JSON has any number of objects, one after another. */
 static enum status add_objects(struct row_reader *reader, struct bytes record,
                                const struct item *item, struct buf *scratch, struct rows *rows,
                                struct receipt *receipt)
 {
+    const bool is_json = item->writer == 0;
     struct error error;
     struct row row;
     enum status status = STATUS_OK;
-    while (status == STATUS_OK) {
-        status = row_read(reader, &record, &row, &error);
+    do {
+        status = is_json ? row_read(reader, &record, &row, &error)
+                         : decoder_row(&rows->decoder, reader, item, record, &row, &error);
         status = status == STATUS_OK ? check_values(reader->columns, rows->table, row.cells, &error)
                                      : status;
         bool is_unfit = status == STATUS_OK
@@ -519,13 +519,15 @@ static enum status add_objects(struct row_reader *reader, struct bytes record,
         if (is_unfit && tombstone_is_verbatim(row.source)) {
             status = STATUS_OK;
         } else if (status == STATUS_OK) {
+            row.source = is_json ? row.source : record;
             status = add_cells(reader->columns, &row, scratch, rows);
             status = status == STATUS_OK ? end_row(rows, &row, item) : status;
-        } else if (status == STATUS_INVALID || status == STATUS_VALIDATION) {
+        } else if (status != STATUS_NOT_FOUND && status != STATUS_NO_MEMORY) {
             receipt->refused++;
-            status = convert_fail(row.source, item, status, error.text, &receipt->failed);
+            status = decoder_fail(&rows->decoder, item, is_json ? row.source : record, status,
+                                  error.text, &receipt->failed);
         }
-    }
+    } while (status == STATUS_OK && is_json);
     return status == STATUS_NOT_FOUND ? STATUS_OK : status;
 }
 
@@ -536,25 +538,24 @@ enum status rows_make(const struct parcel *parcel, struct rows *out, struct rece
                                 .unmatched = out->unmatched,
                                 .keeps_nested = true,
                                 .is_key = out->is_key};
-    AUTO(decoder_release)
-    struct decoder decoder = {
-        .group = parcel->group, .columns = parcel->columns, .documents = out->documents};
     AUTO(buf_release) struct buf scratch = {0};
     struct group_reader in = group_reader_at(parcel->group, 0);
     struct bytes record;
     const struct item *item;
     enum status status = STATUS_OK;
+    struct decoder *decoder = &out->decoder;
+    decoder->group = parcel->group;
+    decoder->columns = parcel->columns;
     while (status == STATUS_OK && (item = group_next(&in, &record)) != NULL) {
-        status = decoder_keep_json(&decoder, item, &record, &out->decoded, &receipt->failed);
-        if (status != STATUS_OK) {
-            receipt->refused++;
-            status = status == STATUS_CORRUPT ? STATUS_OK : status;
-        } else if (parcel->columns->count > 0) {
+        struct bytes json = record;
+        struct error error;
+        if (parcel->columns->count > 0) {
             status = add_objects(&reader, record, item, &scratch, out, receipt);
-        } else {
-            status = add_escaped(record, &out->text);
-            status =
-                status == STATUS_OK ? end_row(out, &(struct row){.source = record}, item) : status;
+        } else if ((status = decoder_json(decoder, item, &json, &error)) == STATUS_CORRUPT) {
+            receipt->refused++;
+            status = decoder_fail(decoder, item, record, status, error.text, &receipt->failed);
+        } else if (status == STATUS_OK && (status = add_escaped(json, &out->text)) == STATUS_OK) {
+            status = end_row(out, &(struct row){.source = record}, item);
         }
     }
     return status;
@@ -591,7 +592,7 @@ void rows_release(struct rows *rows)
     free(rows->gaps);
     free(rows->is_deletion);
     free(rows->records);
-    arena_release(&rows->decoded);
+    decoder_release(&rows->decoder);
     free((void *)rows->items);
     *rows = (struct rows){0};
 }

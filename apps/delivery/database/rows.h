@@ -3,6 +3,7 @@
 
 #include "apps/delivery/database/pg_type.h"
 #include "apps/delivery/parcel/parcel.h"
+#include "apps/delivery/record/decoded.h"
 #include "lib/record/unmatched.h"
 
 /* What the database says of a column, as far as it changes the text of values. */
@@ -30,12 +31,12 @@ struct rows {
     const struct rows_column *table; /* one for each column of the definition */
     struct unmatched *unmatched;     /* counts the members without a column */
     const bool *is_key;              /* as in struct row_reader */
-    const struct columns *documents; /* as in struct decoder */
+    struct decoder
+        decoder; /* only its `documents`. It reads the records whose items have a writer */
 
     struct buf text;
     size_t *ends; /* of each row in `text` */
     struct bytes *records;
-    struct arena decoded; /* those of them that were Avro or Protobuf */
     const struct item **items;
     bool *is_deletion; /* such a row has values only for its key */
     size_t count, capacity, deletion_count;

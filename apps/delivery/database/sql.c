@@ -133,7 +133,7 @@ static enum status load_open(struct load *load, struct error *error)
         return status;
     }
     if (load->of_table.count > 0) {
-        load->rows.documents = load->parcel->columns;
+        load->rows.decoder.documents = load->parcel->columns;
         load->followed = *load->parcel;
         load->followed.columns = &load->of_table;
         load->parcel = &load->followed;
@@ -211,13 +211,17 @@ static enum status check_table(struct load *load, bool with_catalog, struct erro
 
 static enum status refuse(struct load *load, size_t at, const char *code, const char *text)
 {
-    const struct failure failure = {.type = FAILED_DATABASE,
-                                    .code = code,
-                                    .text = text,
-                                    .record = load->rows.records[at],
-                                    .attempts = load->parcel->attempts,
-                                    .item = *load->rows.items[at],
-                                    .ended_ms = clock_unix_ms()};
+    struct failure failure = {.type = FAILED_DATABASE,
+                              .code = code,
+                              .text = text,
+                              .record = load->rows.records[at],
+                              .attempts = load->parcel->attempts,
+                              .item = *load->rows.items[at],
+                              .ended_ms = clock_unix_ms()};
+    if (decoder_json(&load->rows.decoder, &failure.item, &failure.record, &(struct error){0}) ==
+        STATUS_NO_MEMORY) {
+        return STATUS_NO_MEMORY;
+    }
     if (record_is_blank(failure.record)) {
         return STATUS_OK;
     }

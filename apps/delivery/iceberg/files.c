@@ -3,7 +3,6 @@
 #include "apps/delivery/iceberg/keys.h"
 #include "apps/delivery/iceberg/manifest.h"
 #include "apps/delivery/parquet/words.h"
-#include "apps/delivery/record/convert.h"
 #include "apps/delivery/record/decoded.h"
 #include "apps/delivery/record/tombstone.h"
 #include "base/array.h"
@@ -222,7 +221,6 @@ static bool is_deletion_without_keys(const struct iceberg_writer *w, const struc
 static enum status apply_row(struct filing *f, const struct row *row, enum status status,
                              struct row_source source)
 {
-    const struct item *item = source.item;
     f->source = source;
     if (status == STATUS_OK && is_deletion_without_keys(f->writer, row)) {
         status = error_set(&f->why, STATUS_VALIDATION,
@@ -235,10 +233,8 @@ static enum status apply_row(struct filing *f, const struct row *row, enum statu
             return STATUS_OK;
         }
         f->out->rejected++;
-        return item->writer != 0
-                   ? decoder_fail(&f->decoder, item, source.data, status, f->why.text,
-                                  &f->out->failed)
-                   : convert_fail(row->source, item, status, f->why.text, &f->out->failed);
+        return decoder_fail(&f->decoder, source.item, source.data, status, f->why.text,
+                            &f->out->failed);
     }
     return status == STATUS_EXISTS ? STATUS_OK : status;
 }

@@ -70,49 +70,41 @@ static enum status write_json(struct decoder *d, const struct item *item, struct
 enum status decoder_json(struct decoder *d, const struct item *item, struct bytes *record,
                          struct error *error)
 {
+    if (item->writer == 0) {
+        return STATUS_OK;
+    }
     enum status status = decode_record(d, item, *record, error);
     return status == STATUS_OK ? write_json(d, item, record, error) : status;
 }
 
-enum status decoder_keep_json(struct decoder *d, const struct item *item, struct bytes *record,
-                              struct arena *arena, struct buf *failed)
+/* A metadata column replaces the field of its name. */
+static void make_room_for_metadata(const struct decoder *d, struct cell *cells)
 {
-    struct error why;
-    if (item->writer == 0) {
-        return STATUS_OK;
+    for (size_t i = 0; i < d->metadata.count; i++) {
+        const struct column *column = column_find(d->columns->all[0], d->metadata.column[i].name);
+        if (column != NULL) {
+            cells[column - d->columns->column] = (struct cell){0};
+        }
     }
-    enum status status = decoder_json(d, item, record, &why);
-    if (status == STATUS_OK) {
-        *record = arena_copy(arena, *record);
-    }
-    return arena->failed || (status == STATUS_CORRUPT &&
-                             decoder_fail(d, item, *record, status, why.text, failed) != STATUS_OK)
-               ? STATUS_NO_MEMORY
-               : status;
-}
-
-static bool lacks_key(const struct row_reader *reader, const struct cell *cells)
-{
-    bool lacks = false;
-    for (size_t i = 0; reader->is_key != NULL && i < reader->columns->count; i++) {
-        lacks |= reader->is_key[i] && !cells[i].is_set;
-    }
-    return lacks;
 }
 
 enum status decoder_row(struct decoder *d, struct row_reader *reader, const struct item *item,
                         struct bytes record, struct row *out, struct error *error)
 {
+    bool is_whole = false;
     enum status status = decode_record(d, item, record, error);
-    *out = (struct row){0};
-    if (status == STATUS_OK && d->metadata.count == 0) {
-        out->cells = serde_table_cells(d->table, reader->is_key != NULL);
-    }
-    if (status != STATUS_OK || (out->cells != NULL && !lacks_key(reader, out->cells))) {
+    struct cell *cells =
+        status == STATUS_OK ? serde_table_cells(d->table, reader, &is_whole) : NULL;
+    const bool has_metadata = d->metadata.count > 0 && origin_of(d->group->origins, item).size > 0;
+    *out = (struct row){.cells = cells};
+    if (status != STATUS_OK || (is_whole && !has_metadata)) {
         return status;
     }
+    if (cells != NULL && has_metadata) {
+        make_room_for_metadata(d, cells);
+    }
     status = write_json(d, item, &record, error);
-    return status == STATUS_OK ? row_read(reader, &record, out, error) : status;
+    return status == STATUS_OK ? row_read_rest(reader, cells, &record, out, error) : status;
 }
 
 void decoder_keep_origin(const struct group *group, struct failure *failure)
@@ -161,8 +153,7 @@ enum status group_as_json(const struct group *group, struct group *out)
     for (size_t i = 0; status == STATUS_OK && i < group->records; i++) {
         struct item item = *group_next(&in, &record);
         const struct bytes behind = bytes_of(record.data + record.size, item.behind);
-        if (item.writer != 0 &&
-            decoder_json(&d, &item, &record, &(struct error){0}) == STATUS_NO_MEMORY) {
+        if (decoder_json(&d, &item, &record, &(struct error){0}) == STATUS_NO_MEMORY) {
             return STATUS_NO_MEMORY;
         }
         item.size = (uint32_t)record.size & ((1U << 26) - 1);

@@ -18,25 +18,22 @@ struct decoder {
 };
 void decoder_release(struct decoder *decoder);
 
-/* Replaces *record by its JSON with the columns' names, which is valid until the next call.
+/* Replaces *record by its JSON with the columns' names, which is valid until the next call. The
+ * record of an item without a writer stays as it is.
  *
  * CORRUPT  with a message: it cannot be decoded, and is unchanged
  * NO_MEMORY */
 NODISCARD enum status decoder_json(struct decoder *decoder, const struct item *item,
                                    struct bytes *record, struct error *error);
 
-/* The same for any item, into the arena. With CORRUPT, the record's line is appended to *failed. */
-NODISCARD enum status decoder_keep_json(struct decoder *decoder, const struct item *item,
-                                        struct bytes *record, struct arena *arena,
-                                        struct buf *failed);
-
-/* As row_read(), with decoder_json()'s CORRUPT. `reader` has the same columns. A row that has not passed
- * through JSON has no `source`. */
+/* As row_read(), with decoder_json()'s CORRUPT. `reader` has the same columns. The row's `source` has only
+ * what serde_table_cells() has left, and may be empty. */
 NODISCARD enum status decoder_row(struct decoder *decoder, struct row_reader *reader,
                                   const struct item *item, struct bytes record, struct row *out,
                                   struct error *error);
 
-/* As convert_fail(), for a record that one of them has rejected with `why`. NO_MEMORY. */
+/* As convert_fail(), for a record that was rejected with `why`, or for an object of one without a writer.
+ * NO_MEMORY. */
 NODISCARD enum status decoder_fail(struct decoder *decoder, const struct item *item,
                                    struct bytes record, enum status why, const char *text,
                                    struct buf *failed);

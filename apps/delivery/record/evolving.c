@@ -44,7 +44,7 @@ static enum status see_records(struct evolution *evolution, const struct group *
     enum status status = STATUS_OK;
     for (const struct item *item;
          status != STATUS_NO_MEMORY && (item = group_next(&in, &record)) != NULL;) {
-        status = item->writer != 0 ? decoder_json(&decoder, item, &record, &why) : STATUS_OK;
+        status = decoder_json(&decoder, item, &record, &why);
         status = status == STATUS_OK ? evolution_see(evolution, record) : status;
     }
     return status;

@@ -160,8 +160,7 @@ static bool complete_column(struct completion *c, size_t i, struct record_error 
     size_t row = sink->batch->count;
     bool is_of_key = column->is_in_key || column->part == PART_KEY_FIELD;
     to->nulls[row] = column->part != PART_VALUE || to->nulls[row];
-    if (!to->nulls[row] || column_is_skipped(column) ||
-        (is_of_key ? !sink->parts->key.data : column->part == PART_VALUE)) {
+    if (!to->nulls[row] || column_is_skipped(column) || (is_of_key && !sink->parts->key.data)) {
         return true;
     }
     bool fits = is_of_key ? key_read_column(c->reader, i, sink, &c->key_json, error)
@@ -177,10 +176,16 @@ static void complete_row(void *context)
     bool is_good = true;
     error.offset = 0;
     error.skips_rest = false;
-    for (size_t i = 0; is_good && i < c->reader->total; i++) {
-        is_good = complete_column(c, i, &error);
+    const struct record_column *columns = c->reader->columns;
+    const size_t total = c->reader->total;
+    bool needs_values = false;
+    for (size_t i = 0; is_good && i < total; i++) {
+        needs_values |= columns[i].not_null | columns[i].is_key;
+        if (columns[i].part != PART_VALUE || columns[i].is_in_key) {
+            is_good = complete_column(c, i, &error);
+        }
     }
-    for (size_t i = 0; is_good && i < c->reader->total; i++) {
+    for (size_t i = 0; needs_values && is_good && i < total; i++) {
         is_good = null_is_allowed(c->reader, i, c->sink, &error);
     }
     if (is_good) {

@@ -16,6 +16,7 @@ struct target {
     size_t column;                 /* SIZE_MAX: to what is within `member` */
     const struct member *member;   /* NULL: nowhere */
     const struct target *children; /* of a row */
+    struct type type;              /* of the column */
 };
 
 /* Of the key or the value. */
@@ -146,8 +147,8 @@ static struct serde_column row_of_members(struct record_resolver *r, const struc
                     column.kind == SERDE_COLUMN_UNUSED ? columns[from] : (struct serde_column){0};
                 continue;
             }
-            targets[row.count] =
-                (struct target){i, column.kind != SERDE_COLUMN_UNUSED ? m : NULL, NULL};
+            targets[row.count] = (struct target){i, column.kind != SERDE_COLUMN_UNUSED ? m : NULL,
+                                                 NULL, r->reader->columns[i].type};
             columns[row.count++] = column;
         }
         for (size_t i = from; i < row.count; i++) {
@@ -291,6 +292,8 @@ struct filling {
     struct record_resolver *r;
     struct record_reader *reader;
     const struct record_sink *sink;
+    const struct column *columns; /* of the sink's batch */
+    size_t row;
     struct record_error error;
 };
 
@@ -341,13 +344,32 @@ static bool cell_of_exact(int128 number, int32_t scale, struct type type, union 
         *out = (union cell){.exact = {(double)(int64_t)number / (double)power_of_ten(scale), 0}};
         return number > -exact && number < exact;
     }
-    if (type.kind == TYPE_DECIMAL && scale <= type.scale && type.precision <= 18) {
-        number *= power_of_ten(type.scale - scale);
-        out->integer = (int64_t)number;
-        return number > -power_of_ten(type.precision) && number < power_of_ten(type.precision);
+    if (!type_is_exact(type) || scale > type.scale || type.scale > 18) {
+        return false;
     }
+    const int64_t most = type.kind == TYPE_TINYINT    ? INT8_MAX
+                         : type.kind == TYPE_SMALLINT ? INT16_MAX
+                         : type.kind == TYPE_INTEGER  ? INT32_MAX
+                         : type.kind == TYPE_DECIMAL && type.precision <= 18
+                             ? power_of_ten(type.precision) - 1
+                             : INT64_MAX;
+    number *= power_of_ten(type.scale - scale);
     out->integer = (int64_t)number;
-    return scale == 0 && type.kind == TYPE_BIGINT;
+    return number >= -most && number <= most;
+}
+
+/* SQL has no floats. One means its shortest decimal, so that 0.1f = 0.1. So does a double in a DECIMAL. */
+static bool cell_of_number(const struct serde_value *value, struct type type, union cell *out)
+{
+    int128 decimal = 0;
+    int64_t digits = 0;
+    if (value->kind == SERDE_DECIMAL) {
+        return serde_value_decimal(value, &decimal) &&
+               cell_of_exact(decimal, value->scale, type, out);
+    }
+    unsigned places = serde_shortest_digits(value->real, value->kind == SERDE_FLOAT, &digits);
+    return (places > 0 || (value->real == 0 && !signbit(value->real))) &&
+           cell_of_exact(digits, (int32_t)places, type, out);
 }
 
 /* What is not in the record itself does not outlast it. */
@@ -362,34 +384,36 @@ static inline bool cell_of_bytes(const struct filling *f, struct bytes bytes, un
 /* False: there is no shortcut. */
 __attribute__((always_inline)) static inline bool cell_of_value(const struct filling *f,
                                                                 const struct serde_value *value,
-                                                                struct type type, union cell *out)
+                                                                const struct type *type,
+                                                                union cell *out)
 {
-    int128 decimal = 0;
     switch ((unsigned)value->kind) {
     case SERDE_BOOLEAN:
         out->integer = value->integer;
-        return type.kind == TYPE_BOOLEAN;
+        return type->kind == TYPE_BOOLEAN;
     case SERDE_INTEGER:
         out->integer = value->integer;
-        return type.kind == TYPE_BIGINT ||
-               (type.kind == TYPE_INTEGER && out->integer == (int32_t)out->integer) ||
-               cell_of_exact(value->integer, 0, type, out);
+        return type->kind == TYPE_BIGINT ||
+               (type->kind == TYPE_INTEGER && out->integer == (int32_t)out->integer) ||
+               cell_of_exact(value->integer, 0, *type, out);
     case SERDE_DOUBLE:
         *out = (union cell){.exact = {value->real, 0}};
-        return type_is_double(type) && fabs(value->real) < 0x1p53;
+        return type_is_double(*type) ? fabs(value->real) < 0x1p53
+                                     : cell_of_number(value, *type, out);
+    case SERDE_FLOAT:
     case SERDE_DECIMAL:
-        return serde_value_decimal(value, &decimal) &&
-               cell_of_exact(decimal, value->scale, type, out);
+        return cell_of_number(value, *type, out);
     case SERDE_STRING:
     case SERDE_OTHER:
-        return type_is_text(type) && !type_is_json(type) && value->bytes.size <= type.length &&
+        return type_is_text(*type) && !type_is_json(*type) && value->bytes.size <= type->length &&
                cell_of_bytes(f, value->bytes, out);
     case SERDE_BYTES:
-        return type_is_binary(type) && cell_of_bytes(f, value->bytes, out);
+        return type_is_binary(*type) && cell_of_bytes(f, value->bytes, out);
     case SERDE_DATE:
     case SERDE_TIMESTAMP:
         out->integer = value->seconds * MS_SECOND + value->nanos / 1000000;
-        return type.kind == TYPE_TIMESTAMP || (type.kind == TYPE_DATE && value->kind == SERDE_DATE);
+        return type->kind == TYPE_TIMESTAMP ||
+               (type->kind == TYPE_DATE && value->kind == SERDE_DATE);
     default:
         return false;
     }
@@ -399,9 +423,9 @@ __attribute__((always_inline)) static inline bool fill_column(struct filling *f,
                                                               const struct target *target,
                                                               const struct serde_value *value)
 {
-    struct column *to = &f->sink->batch->columns[f->sink->first + target->column];
-    const size_t row = f->sink->batch->count;
-    if (cell_of_value(f, value, f->reader->columns[target->column].type, &to->cells[row])) {
+    const struct column *to = &f->columns[target->column];
+    const size_t row = f->row;
+    if (cell_of_value(f, value, &target->type, &to->cells[row])) {
         to->nulls[row] = 0;
         return true;
     }
@@ -433,8 +457,9 @@ static bool fill_member(struct filling *f, const struct member *member, struct s
     bool is_good = true;
     for (size_t i = member ? member->column : SIZE_MAX; is_good && i != SIZE_MAX;
          i = f->reader->twins[i]) {
-        is_good = value.kind == SERDE_NULL || column_is_skipped(&f->reader->columns[i]) ||
-                  fill_column(f, &(struct target){i, member, NULL}, &value);
+        is_good =
+            value.kind == SERDE_NULL || column_is_skipped(&f->reader->columns[i]) ||
+            fill_column(f, &(struct target){i, member, NULL, f->reader->columns[i].type}, &value);
     }
     return is_good;
 }
@@ -456,8 +481,9 @@ static bool fill_whole(struct filling *f, struct bytes record)
 static bool fill_all(struct filling *f, struct bytes record, const struct serde_row *row)
 {
     const struct record_resolver *r = f->r;
-    const struct column *columns = f->sink->batch->columns + f->sink->first;
-    for (size_t i = 0, count = f->reader->count, at = f->sink->batch->count; i < count; i++) {
+    const struct column *columns = f->columns = f->sink->batch->columns + f->sink->first;
+    f->row = f->sink->batch->count;
+    for (size_t i = 0, count = f->reader->count, at = f->row; i < count; i++) {
         columns[i].nulls[at] = 1;
     }
     return fill_row(f, r->targets, &row->value) &&

@@ -3,6 +3,7 @@
 #include "lib/serde/resolve.h"
 
 #include "base/cleanup.h"
+#include "lib/serde/table.h"
 #include "tests/support/test.h"
 
 enum { SCHEMAS_MAX = 8 };
@@ -330,4 +331,50 @@ RESOLVE_TEST(a_column_of_numbers_keeps_its_unit_of_time)
     assert_string_equal(row_of(1, "02"), "{`at`:1}");
     COLUMNS(COLUMN("at", SCALAR));
     assert_string_equal(row_of(2, "d00f"), "{`at`:`1970-01-01T00:00:00.001Z`}");
+}
+
+/* Of a table with the key `id`: what goes through JSON, and then the row's two integers. */
+static const char *rest_of(struct bytes payload, bool is_database)
+{
+    static const bool is_key[] = {true, false, false};
+    AUTO(serde_writers_release) struct serde_writers writers = {.reads_events = true};
+    AUTO(columns_release) struct columns columns = {0};
+    AUTO(row_reader_release)
+    struct row_reader rows = {.columns = &columns, .is_key = is_key, .keeps_nested = is_database};
+    AUTO(buf_release) struct buf json = {0};
+    const struct framing record = {.id = {{0, 0, 0, 1}, SCHEMA_ID_NUMBER}, .payload = payload};
+    uint32_t writer = 0;
+    bool is_whole = false;
+    struct row out = {0};
+    assert_int_equal(columns_parse("id bigint, n int, note string", &columns, &error), STATUS_OK);
+    assert_int_equal(serde_writers_add(&writers, schemas[1], &record, payload.size, &writer),
+                     STATUS_OK);
+    struct serde_table *table = serde_table_new(&writers, &columns, NULL);
+    assert_int_equal(serde_table_read(table, writer, payload, &error), STATUS_OK);
+    out.cells = serde_table_cells(table, &rows, &is_whole);
+    if (!is_whole) {
+        assert_int_equal(serde_table_json(table, &json, &error), STATUS_OK);
+        struct bytes rest = buf_bytes(&json);
+        assert_int_equal(row_read_rest(&rows, out.cells, &rest, &out, &error), STATUS_OK);
+    }
+    const struct bytes text = arena_format(
+        &arena, "%s %d %d%s", swapped(buf_bytes(&json), '"', '`'), (int)out.cells[0].number,
+        out.cells[1].is_set ? (int)out.cells[1].number : -1, out.is_deletion ? " deletes" : "");
+    serde_table_free(table);
+    return (const char *)text.data;
+}
+
+RESOLVE_TEST(only_what_has_no_cell_goes_through_json)
+{
+    avro(1, "{`name`:`before`,`type`:[`null`,{`type`:`record`,`name`:`Value`,`fields`:["
+            "{`name`:`id`,`type`:`long`},{`name`:`n`,`type`:`int`},"
+            "{`name`:`note`,`type`:[`null`,`long`]},{`name`:`N`,`type`:[`null`,`int`]}]}]},"
+            "{`name`:`after`,`type`:[`null`,`Value`]},{`name`:`op`,`type`:`string`}");
+    for (int is_database = 0; is_database < 2; is_database++) {
+        assert_string_equal(rest_of(bytes_of("\0\2\2\4\0\0\2c", 8), is_database), " 1 2");
+        assert_string_equal(rest_of(bytes_of("\0\2\2\4\2\6\2\10\2c", 10), is_database),
+                            "{`note`:3,`N`:4} 1 2");
+        assert_string_equal(rest_of(bytes_of("\2\2\4\0\0\0\2d", 8), is_database),
+                            "{`note`:null,`N`:null,`__deleted`:true} 1 -1 deletes");
+    }
 }
