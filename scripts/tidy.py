@@ -205,6 +205,7 @@ PUBLIC = ("lib/serde/framed.h", "lib/serde/resolve.h", "lib/serde/value.h", "lib
           "controller/core/election/backlog.h",
           "apps/topics/server/topics.h", "apps/worker/watch.h", "broker/queue/core/queue.h",
           "broker/queue/leader/ledgers.h", "broker/queue/router/front.h", "broker/replica/confirm_leader.h", "lib/sql/task/output.h",
+          "lib/sql/task/scanner.h",
           "broker/stream/shard/archive.h", "broker/stream/shard/payload_cache.h", "controller/raft/backup.h", "lib/sql/plan/partition.h",
           "broker/queue/core/salvage.h", "lib/flow/tracker.h", "lib/flow/counts.h", "lib/flow/flaws.h",
           "lib/flow/extents.h", "lib/flow/totals.h", "apps/worker/counts.h",

@@ -7,12 +7,12 @@ weir_library(analytics_schedule
             schedule/layouts.c schedule/tallies.c
     LINK analytics_definition sql_operator weir_headers)
 weir_library(analytics_merge SOURCES live/merge.c LINK base)
-weir_library(analytics_live SOURCES live/live.c live/shards.c live/outputs.c live/course.c live/trail.c
+weir_library(analytics_live SOURCES live/live.c live/shards.c live/scanners.c live/ends.c live/cluster_time.c live/outputs.c live/course.c live/trail.c
             live/drain.c live/handover.c live/resume.c live/shape.c live/owners.c live/known_errors.c live/left_out.c
             live/inputs.c live/clocks.c live/comparison.c live/pairing.c live/retired.c live/mismatch.c live/kept.c
             live/course_state.c live/history.c live/past_drains.c live/shifts.c live/phase.c live/sized.c
             live/parts.c live/sample.c live/versions.c live/rejections.c live/retry.c
-    LINK analytics_merge registry rejected analytics_exchange analytics_schedule kafka_batch weir_client)
+    LINK analytics_merge process registry rejected analytics_exchange analytics_schedule kafka_batch weir_client)
 
 weir_library(analytics_snapshots SOURCES snapshots/snapshots.c LINK base weir_client)
 weir_library(analytics_definition SOURCES definition/definition.c definition/status.c LINK base flow weir_headers)

@@ -1,7 +1,7 @@
 # Reads records for SQL, deliveries, the console and the commands.
 add_compile_options($<$<NOT:$<CONFIG:Debug>>:-fno-semantic-interposition>)
 weir_library(record
-    SOURCES scan.c key.c framing.c csv.c path.c names.c name_table.c numeral.c times.c time_units.c iso_time.c moment.c scalar.c
+    SOURCES scan.c key.c framing.c csv.c csv_write.c path.c names.c name_table.c numeral.c times.c time_units.c iso_time.c moment.c scalar.c
             time_pattern.c time_pattern_read.c time_pattern_write.c
             columns.c cells.c map_keys.c duplicates.c unmatched.c infer.c evolve.c evolve_stated.c widen.c siblings.c sql_types.c notices.c change.c placeholder.c debezium.c debezium_types.c
     LINK proto_wire base m)

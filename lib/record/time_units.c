@@ -167,6 +167,23 @@ static struct time_decision find_decision(struct time_units *units, uint64_t col
     return one != NULL ? one->decision : (struct time_decision){0};
 }
 
+static enum status ask_leader(void *context, uint64_t column, struct time_decision *decision)
+{
+    *decision = find_decision(*(struct time_units **)context, column);
+    return decision->unit != TIME_UNIT_NONE ? STATUS_OK : STATUS_UNAVAILABLE;
+}
+
+struct time_units *time_units_follow(struct time_units *leader)
+{
+    struct time_units *units = time_units_new();
+    if (units != NULL &&
+        !time_units_use_store(units, ask_leader, &leader, sizeof(struct time_units *))) {
+        time_units_drop(units);
+        return NULL;
+    }
+    return units;
+}
+
 static enum status propose(struct time_units *units, uint64_t column,
                            struct time_decision *decision)
 {

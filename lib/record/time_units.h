@@ -37,6 +37,8 @@ struct time_units *time_units_new(void);
 /* Before the first reading. The context is copied. False: out of memory. */
 NODISCARD bool time_units_use_store(struct time_units *units, time_settle_fn *settle,
                                     const void *context, size_t size);
+/* Units that decide nothing: a reading fails until `leader`, which is borrowed, has its column's unit. */
+struct time_units *time_units_follow(struct time_units *leader);
 struct time_units *time_units_keep(struct time_units *units); /* NULL is fine */
 void time_units_drop(struct time_units *units);               /* ditto */
 

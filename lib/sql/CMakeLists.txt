@@ -22,7 +22,7 @@ weir_library(sql_operator
             operator/anomaly.c operator/rank.c operator/hotspots.c operator/reference.c operator/align.c
             operator/delay.c operator/peers.c operator/frontier.c operator/overlap.c operator/temporal.c operator/upsert.c
             operator/table.c operator/table_rows.c operator/inherit.c operator/top_table.c operator/top_window.c
-            operator/expiry.c operator/lineage.c operator/lookup.c
+            operator/needed.c operator/expiry.c operator/lineage.c operator/lookup.c
             operator/codec.c operator/archive.c operator/map.c operator/spool.c operator/persist.c operator/split.c operator/outlet.c operator/aggregation.c
             operator/members.c operator/hop.c operator/totals.c operator/top.c operator/reorder.c operator/watermark.c operator/watermark_split.c operator/limit.c
     LINK sql_value sql_record sql_store delivery_name PkgConfig::PCRE2 m)
@@ -41,5 +41,5 @@ weir_library(sql_plan
             plan/explain.c plan/exact.c plan/advice.c plan/table.c plan/rising.c plan/bounds.c plan/epoch.c plan/partition.c
     LINK sql_text sql_record sql_operator)
 
-weir_library(sql_task SOURCES task/task.c task/errors.c task/deferred.c task/output.c task/record.c task/replay.c
+weir_library(sql_task SOURCES task/task.c task/errors.c task/deferred.c task/output.c task/record.c task/replay.c task/scanner.c
     LINK sql_plan)

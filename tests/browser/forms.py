@@ -2,10 +2,12 @@
 """The console's forms change the cluster as they say, and keep their input when the cluster rejects it.
 
 usage: forms.py --bin DIR [--only NAME]"""
+import datetime
 import json
 import os
 import re
 import sys
+import time
 import urllib.parse
 
 import shop
@@ -228,6 +230,23 @@ def sql_totals(page):
     page.click("button", "Stop")
 
 
+def sql_over_a_period(page):
+    page.cluster.create("sold", 2)
+    moments = []
+    for land, count in ("DE", 5), ("FR", 1200), ("PL", 7):
+        page.cluster.run("weir", "put", "sold", stdin="".join(f'{{"land": "{land}", "n": {n}}}\n' for n in range(count)))
+        time.sleep(0.1)
+        moments.append(datetime.datetime.now(datetime.UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z"))
+        time.sleep(0.1)
+    page.go("/sql")
+    page.fill({"SQL": "SELECT land, COUNT(*) AS n FROM sold GROUP BY land", "From": "a", "Until": "a"})
+    page.fill({"From time": moments[0], "Until time": moments[1]})
+    page.click("button", "Run")
+    page.see("Complete")
+    page.see("from 1,200 records")
+    expect([(row["land"], row["n"]) for row in page.rows("Rows")] == [("FR", "1200")], f"the rows are {page.rows('Rows')}")
+
+
 def deliveries(page):
     page.go("/deliveries/orders-archive")
     page.click("button", "Test")
@@ -399,7 +418,7 @@ def main():
     with Cluster(arguments.bin, controllers=1, console=True) as cluster, Browser(cluster) as page:
         shop.build(cluster)
         return run_all(page.cases(streams, times_are_the_users, queues_and_topics, life_of_a_topic, kcl_and_fan_out, sql_application, sql_totals,
-                                  sql_run_writes_nothing, deliveries, dialog_keeps_its_change, stale_policy, stale_target, slips,
+                                  sql_over_a_period, sql_run_writes_nothing, deliveries, dialog_keeps_its_change, stale_policy, stale_target, slips,
                                   taken_policy_name, stale_application, access, archive, brokers), arguments.only)
 
 

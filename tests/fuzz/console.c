@@ -5,6 +5,7 @@
 #include "apps/console/request/filter.h"
 #include "apps/console/request/guard.h"
 #include "base/cleanup.h"
+#include "lib/record/csv_write.h"
 #include "tests/fuzz/fuzz.h"
 
 static void try_headers(struct bytes method, struct bytes value, struct arena *arena)

@@ -181,6 +181,17 @@ def sql_reads_across(world):
     return across_the_border(world, read)
 
 
+def sql_reads_a_period_of_the_store(world):
+    (_, everything), (begin, later), (end, newest) = starts_of(world.border)
+    bounds = (f"TIMESTAMP '{time_of(ms):%Y-%m-%d %H:%M:%S.%f}" [:-3] + "'" for ms in (begin, end))
+    for condition, options, wanted in (("ROWTIME >= {} AND ROWTIME < {}".format(*bounds), ["--until-now"], later - newest),
+                                       ("TRUE", ["--until", position_of(begin)], everything - later)):
+        before = world.served()
+        said = world.cluster.run("weir", "sql", "--csv", "-c", f"SELECT n FROM border WHERE {condition}", *options)
+        expect_lines([int(line) for line in said.stdout.splitlines()[1:]], wanted, condition)
+        expect(world.served() > before and f"{len(wanted)} records read" in said.stderr, f"{condition}: {said.stderr}")
+
+
 def the_client_library_reads_across(world):
     prepare("3.5.1", "Libraries.java")
     records, modes = world.border, ("polling", "fan-out")
@@ -506,7 +517,7 @@ def busy_shards_need_few_requests(world):
 
 
 MAIN = (weir_get_reads_across, get_records_reads_across, subscriptions_read_across, nothing_encrypted_is_in_clear, deliveries_read_across,
-        sql_reads_across, a_flipped_byte_is_an_error, a_deleted_stream_leaves_nothing)
+        sql_reads_across, sql_reads_a_period_of_the_store, a_flipped_byte_is_an_error, a_deleted_stream_leaves_nothing)
 WAITING = (the_store_is_away,)  # a step of its own in the default tier
 OF_AN_OBJECT_STORE = (a_store_that_takes_only_small_objects_is_failing,)
 OTHERS = (the_client_library_reads_across, a_missing_object_is_an_error, a_missing_head_is_made_again, a_missing_piece_is_uploaded_again,

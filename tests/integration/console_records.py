@@ -116,6 +116,7 @@ def queries_report_progress_and_skip_floods(world):
         rows, end = live.finish("queries", sql='SELECT STREAM * FROM "flood"', until_now=True)
         skipped = sum(event["skipped"] for event in live.events("rows", end["watch"]))
         expect(skipped > 0 and len(rows) + skipped == 20000 and end["reason"] == "done", f"{len(rows)} rows, {skipped} skipped, {end}")
+        same([int(row["values"][0]) for row in rows], list(range(1000)), "the rows of a query with an end")
         watch = live.start("queries", from_="trim-horizon",
                            sql="""SELECT STREAM COUNT(*) AS c FROM "flood" s GROUP BY STEP(s.ROWTIME BY INTERVAL '1' HOUR)""")
         wait_for("all are read", 20, lambda: live.wait("progress", watch)["records"] == 20000)

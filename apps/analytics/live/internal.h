@@ -8,7 +8,9 @@
 #include "apps/analytics/live/live.h"
 #include "apps/analytics/live/rejections.h"
 #include "base/list.h"
+#include "lib/sql/operator/needed.h"
 #include "lib/sql/record/resolved.h"
+#include "lib/sql/task/scanner.h"
 
 enum {
     QUEUE_MAX = 2,
@@ -30,9 +32,21 @@ enum {
     ROUND_MS = 100, /* a round of costly records ends sooner, so that its load is reported */
 };
 
+/* The records of one get. */
+struct shard_read {
+    struct weir_records *records;
+    struct scanned *scanned; /* may be NULL */
+};
+
+static inline void shard_read_free(struct shard_read read)
+{
+    scanned_free(read.scanned);
+    weir_records_free(read.records);
+}
+
 /* A shard that is read. What arrived is handed over under the lock. */
 struct shard {
-    struct list node; /* on live.arrived */
+    struct list node; /* on live.arrived, or waiting for a scanner */
     struct shard *next;
     struct live *live;
     size_t input, number; /* of the plan; in the merge */
@@ -41,16 +55,29 @@ struct shard {
     struct shard_range range;
     struct weir_reader *opened, *reader;
     struct weir_records *records;
+    struct scanned *scanned;
     struct weir_error error;
     /* The main thread's: */
-    struct weir_records *queue[QUEUE_MAX];
+    struct shard_read queue[QUEUE_MAX];
     size_t queued, at; /* the next record of queue[0] */
-    bool is_asked, at_tip, has_ended;
-    bool is_in_gap;       /* it was counted at the tip, and the next records report it again */
-    int64_t time;         /* of its last record, or before which none will come */
-    uint64_t rests_until; /* it had nothing, and no broker waits: not asked again before */
-    struct lane lane;     /* if it is a shard of the exchange */
+    bool is_asked, has_ended;
+    bool is_in_gap;   /* it was counted at the tip, and the next records report it again */
+    int64_t time;     /* of its last record, or before which none will come */
+    bool is_held;     /* it is too far ahead to be asked, so each round looks again */
+    struct lane lane; /* if it is a shard of the exchange */
+    /* With until_now: */
+    uint64_t end_offset;    /* as its first read showed it; 0: there was none */
+    uint64_t unreadable_ms; /* since when it cannot be read, by the steady clock; 0: it can */
 };
+
+static inline struct task_record shard_record(const struct shard *shard,
+                                              const struct weir_read_record *record)
+{
+    return (struct task_record){.time_ms = (int64_t)record->position.arrival_ms,
+                                .key = bytes_of(record->key, record->key_size),
+                                .data = bytes_of(record->data, record->data_size),
+                                .shard = bytes_of_string(shard->id)};
+}
 
 /* What the registry has said of the schema of the last key, or of the last value. */
 struct known_schema {
@@ -79,6 +106,7 @@ struct live_schemas {
 };
 
 struct outputs;
+struct scanners;
 
 struct live {
     const struct live_options *options;
@@ -95,7 +123,7 @@ struct live {
     uint64_t input_gaps;
     struct shard *shards, **by_number;
     size_t by_number_count, by_number_capacity;
-    struct weir_records **done; /* whose rows may still be in a batch */
+    struct shard_read *done; /* whose rows may still be in a batch */
     size_t done_count, done_capacity;
     struct arena texts; /* sequence numbers, ditto */
     struct outputs *outputs;
@@ -105,6 +133,10 @@ struct live {
     int64_t reach_ms;             /* before options.resume_ms, of all windows together */
     int64_t clock_offset_ms;      /* the cluster's time minus the steady clock; 0: unknown */
     uint64_t position_due_ms;     /* the next call of options.position, by the steady clock */
+    /* With until_now: */
+    int64_t begun_ms;                       /* by the cluster's clock */
+    struct period periods[PLAN_INPUTS_MAX]; /* that are read */
+    struct scanners *scanners;              /* may be NULL */
     pthread_mutex_t lock;
     pthread_cond_t news;
     struct list arrived; /* under the lock */
@@ -123,6 +155,7 @@ static inline bool live_fail(struct live *live, enum weir_status status, const c
 /* The time before which no input is ever read; 0: some input begins at its trim horizon. */
 int64_t shards_floor(const struct live_options *options);
 bool shards_begin(struct live *live);
+void shards_compare_clocks(struct live *live); /* sets clock_offset_ms, if it can */
 void shards_pass_time(struct live *live); /* for a task without input, by the cluster's clock */
 /* Waits for news up to `wait_ms`, and takes what arrived. False: live.error says why. */
 bool shards_take(struct live *live, uint32_t wait_ms);
@@ -133,8 +166,25 @@ void shards_pace(struct live *live);
 bool shard_update(struct shard *shard);
 /* Behind the record of its lane. */
 bool shard_advance_lane(struct shard *shard);
-bool shards_are_at_tip(const struct live *live);
+/* Hands what has come for it to the main thread. Any other thread. */
+void shard_arrive(struct shard *shard);
 void shards_close(struct live *live);
+
+/* ---- with until_now ---- */
+
+/* Sets live.periods. False: no record of the input is needed. */
+bool ends_choose_period(struct live *live, size_t input);
+/* Leaves out the records that were put after the run began, so that it ends although producers go on.
+ * Returns whether the shard has no further record to give. */
+bool ends_cut_read(struct shard *shard, struct weir_records *records);
+/* False: the shard could not be read for too long, and live.error says why. */
+bool ends_check_readable(struct shard *shard, const struct weir_records *records);
+
+/* A thread for each core. NULL, which the other functions accept: there are none. */
+struct scanners *scanners_open(const struct plan *plan, const struct task *task);
+/* On the client's thread. True: one of them will set shard.scanned, and call shard_arrive(). */
+bool scanners_take(struct scanners *all, struct shard *shard);
+void scanners_close(struct scanners *all); /* after shards_close() */
 
 /* ---- parts of records, and their schemas ---- */
 

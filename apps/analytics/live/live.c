@@ -61,15 +61,11 @@ static void put_from(struct live *live, const struct shard *shard, struct record
 static void put_record(struct live *live, const struct shard *shard,
                        const struct record_parts *parts)
 {
-    const struct weir_read_record *record = &shard->queue[0]->records[shard->at];
-    struct task_record out = {
-        .time_ms = (int64_t)record->position.arrival_ms,
-        .key = bytes_of(record->key, record->key_size),
-        .data = bytes_of(record->data, record->data_size),
-        .shard = bytes_of_string(shard->id),
-        .range = shard->range,
-        .parts = parts,
-    };
+    const struct weir_read_record *record = &shard->queue[0].records->records[shard->at];
+    struct task_record out = shard_record(shard, record);
+    out.range = shard->range;
+    out.parts = parts;
+    scanned_attach(shard->queue[0].scanned, shard->at, &out);
     if (live->options->plan->needs_sequence_numbers) {
         char number[WEIR_SEQUENCE_NUMBER_BYTES];
         weir_sequence_number(&record->position, number);
@@ -80,7 +76,8 @@ static void put_record(struct live *live, const struct shard *shard,
             true, record->sub_sequence, (uint32_t)record->data_size, record->position.offset};
     }
     put_from(live, shard,
-             (struct record_source){shard->input, shard->shard, shard->queue[0], shard->at}, &out);
+             (struct record_source){shard->input, shard->shard, shard->queue[0].records, shard->at},
+             &out);
 }
 
 static bool next_record(struct live *live, struct shard *shard)
@@ -93,12 +90,12 @@ static bool next_record(struct live *live, struct shard *shard)
     }
     struct record_parts room;
     const struct record_parts *parts;
-    if (!parts_of_record(live, shard->input, &shard->queue[0]->records[shard->at],
-                         weir_records_details(shard->queue[0], shard->at), &room, &parts)) {
+    if (!parts_of_record(live, shard->input, &shard->queue[0].records->records[shard->at],
+                         weir_records_details(shard->queue[0].records, shard->at), &room, &parts)) {
         return live->schemas.is_waiting;
     }
     put_record(live, shard, parts);
-    if (++shard->at == shard->queue[0]->count) {
+    if (++shard->at == shard->queue[0].records->count) {
         if (!ARRAY_ROOM(live->done, live->done_count, live->done_capacity)) {
             return live_fail(live, WEIR_NO_MEMORY, "out of memory");
         }
@@ -201,6 +198,12 @@ static bool keep_rejected(struct live *live)
     return true;
 }
 
+/* A query with an end has no positions, so its round may end anywhere. */
+static bool query_pauses(const struct live *live, bool may_pause)
+{
+    return live->options->until_now && (may_pause || live->options->plan->flow.is_complete);
+}
+
 /* Whatever is next in time, as far as all shards have something to say. A position lies between two
  * milliseconds, and a busy stream's round ends there only on purpose. */
 static bool take_round(struct live *live)
@@ -209,8 +212,8 @@ static bool take_round(struct live *live)
     int least = position_is_due(live) && live->course.is_in_order ? 0 : ROUND_RECORDS;
     uint64_t until_ms = clock_steady_ms() + ROUND_MS;
     parts_begin_round(live);
-    for (int i = 0;
-         !live->schemas.is_waiting && (next = course_next(&live->course, i >= least)) != SIZE_MAX;
+    for (int i = 0; !live->schemas.is_waiting && !query_pauses(live, i >= least) &&
+                    (next = course_next(&live->course, i >= least)) != SIZE_MAX;
          i++) {
         if (!next_record(live, live->by_number[next])) {
             return false;
@@ -226,7 +229,7 @@ static bool take_round(struct live *live)
         lane_settle(&s->lane);
     }
     for (size_t i = 0; i < live->done_count; i++) {
-        weir_records_free(live->done[i]);
+        shard_read_free(live->done[i]);
     }
     live->done_count = 0;
     arena_release(&live->texts);
@@ -328,6 +331,7 @@ static bool run(struct live *live)
         return task_is_good(live) && outputs_flush(live->outputs, &live->error) &&
                keep_rejected(live);
     }
+    live->scanners = options->until_now ? scanners_open(options->plan, live->course.task) : NULL;
     if (!parts_open(live) || !shards_begin(live)) {
         return false;
     }
@@ -341,10 +345,12 @@ static bool run(struct live *live)
         if (!tell_position(live, false)) {
             return live->error.status == WEIR_OK;
         }
-        bool is_read = (is_whole(live) && merge_first(&live->course.merge) == SIZE_MAX) ||
-                       (options->until_now && shards_are_at_tip(live));
+        bool is_read = is_whole(live) && merge_first(&live->course.merge) == SIZE_MAX;
         if (is_read) {
             task_finish(live->course.task);
+        }
+        if (is_read && !task_is_good(live)) {
+            return false;
         }
         if (options->is_over(options->context) || is_read) {
             return (is_read || halt(live)) && outputs_flush(live->outputs, &live->error) &&
@@ -405,9 +411,10 @@ enum weir_status live_run(const struct live_options *options, struct weir_error 
     }
     outputs_close(live.outputs);
     for (size_t i = 0; i < live.done_count; i++) {
-        weir_records_free(live.done[i]);
+        shard_read_free(live.done[i]);
     }
     free(live.done);
+    scanners_close(live.scanners);
     rejections_release(&live.rejections);
     arena_release(&live.texts);
     course_release(&live.course);

@@ -46,7 +46,10 @@ struct live_options {
     bool by_shard;                   /* as in course.h; the same in all runs of an identity */
     struct weir_reader_options from; /* of all inputs; sequence numbers mean nothing here */
     bool has_from;                   /* else each input's START AT, and what comes from now on */
-    bool until_now;                  /* ends when all was read that is there */
+    /* It ends behind the records that are there when it begins, and reads only the period that its
+     * conditions allow, on several threads. UNAVAILABLE if a shard cannot be read for `timeout_ms`. */
+    bool until_now;
+    int64_t until_ms; /* with that: nor does it read what arrived then or later; 0: no such time */
     uint32_t timeout_ms;
     const char *registry; /* the target, if the plan needs a schema registry */
     struct bytes

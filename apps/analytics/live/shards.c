@@ -14,10 +14,9 @@
 
 /* ---- the client's thread ---- */
 
-static void arrive(struct shard *shard, const struct weir_error *error)
+void shard_arrive(struct shard *shard)
 {
     struct live *live = shard->live;
-    shard->error = *error;
     (void)pthread_mutex_lock(&live->lock);
     list_push(&live->arrived, &shard->node);
     (void)pthread_cond_signal(&live->news);
@@ -28,14 +27,18 @@ static void on_opened(struct weir_reader *reader, const struct weir_error *error
 {
     struct shard *shard = context;
     shard->opened = reader;
-    arrive(shard, error);
+    shard->error = *error;
+    shard_arrive(shard);
 }
 
 static void on_records(struct weir_records *records, const struct weir_error *error, void *context)
 {
     struct shard *shard = context;
     shard->records = records;
-    arrive(shard, error);
+    shard->error = *error;
+    if (!scanners_take(shard->live->scanners, shard)) {
+        shard_arrive(shard);
+    }
 }
 
 /* ---- asking ---- */
@@ -51,13 +54,11 @@ static bool is_too_far_ahead(const struct shard *shard)
 static bool ask(struct shard *shard)
 {
     struct live *live = shard->live;
-    bool rests = shard->rests_until != 0 && clock_steady_ms() < shard->rests_until;
-    if (rests || shard->is_asked || shard->has_ended || shard->queued == QUEUE_MAX ||
-        !shard->reader) {
+    if (shard->is_asked || shard->has_ended || shard->queued == QUEUE_MAX || !shard->reader) {
         return true;
     }
     if (is_too_far_ahead(shard)) {
-        shard->rests_until = 1; /* each round asks again */
+        shard->is_held = true;
         return true;
     }
     enum weir_status status = weir_reader_get_async(shard->reader, READ_WAIT_MS, on_records, shard);
@@ -187,10 +188,15 @@ static struct weir_reader_options from_of(const struct live *live, size_t input)
     if (options->resume_ms != 0 && options->resume_ms - live->reach_ms > begin) {
         begin = options->resume_ms - live->reach_ms;
     }
+    if (from.from != WEIR_LATEST && live->periods[input].from_ms > begin &&
+        live->periods[input].from_ms > (int64_t)from.timestamp_ms) {
+        begin = live->periods[input].from_ms;
+    }
     if (begin > 0) {
         from = (struct weir_reader_options){.from = WEIR_AT_TIMESTAMP,
                                             .timestamp_ms = (uint64_t)begin};
     }
+    from.until_ms = (uint64_t)live->periods[input].until_ms; /* 0 without until_now */
     from.deaggregate = true;
     from.uncounted = options->from.uncounted;
     from.confirm_tip = true; /* an idle shard must say so, that time may go on */
@@ -213,33 +219,6 @@ static bool is_first(const struct weir_stream *stream, const struct weir_shard *
         }
     }
     return true;
-}
-
-/* A shard without records has time all the same. A query may go by this machine's clock, but an
- * application would close its windows early for good. */
-static void compare_clocks(struct live *live)
-{
-    const struct weir_app_request request = {.action = WEIR_APP_LIST};
-    struct weir_apps *apps = NULL;
-    struct weir_error ignored;
-    if (weir_app(live->options->client, &request, live->options->timeout_ms, &apps, &ignored) ==
-            WEIR_OK &&
-        apps->time_ms > 0) {
-        live->clock_offset_ms = (int64_t)apps->time_ms - (int64_t)clock_steady_ms();
-    } else if (!live->options->identity) {
-        live->clock_offset_ms = (int64_t)clock_unix_ms() - (int64_t)clock_steady_ms();
-    }
-    weir_apps_free(apps);
-}
-
-void shards_pass_time(struct live *live)
-{
-    if (live->clock_offset_ms == 0) {
-        compare_clocks(live);
-    }
-    if (live->clock_offset_ms != 0) {
-        course_idle(&live->course, (int64_t)clock_steady_ms() + live->clock_offset_ms);
-    }
 }
 
 /* Among how many tasks the input shards are divided; at most 1: they are not. */
@@ -335,10 +314,12 @@ bool shards_begin(struct live *live)
     if (live->stage == STAGE_COMPUTE) {
         return begin_lanes(live);
     }
-    compare_clocks(live);
+    shards_compare_clocks(live);
+    live->begun_ms = (int64_t)clock_steady_ms() + live->clock_offset_ms;
     live->reach_ms = course_reach(&live->course);
     for (size_t input = 0; input < plan->input_count; input++) {
         struct weir_stream *stream = NULL;
+        bool is_needed = !live->options->until_now || ends_choose_period(live, input);
         struct weir_reader_options from = from_of(live, input);
         if (!describe_input(live, input, &stream)) {
             if (live->error.status != WEIR_NOT_FOUND ||
@@ -355,7 +336,7 @@ bool shards_begin(struct live *live)
         bool has_all = group_count(live) <= 1;
         bool is_good = count_gap_by_size(live, stream, &from) &&
                        (has_all || begin_group(live, input, stream, &turn));
-        for (uint32_t i = 0; has_all && is_good && i < stream->shard_count; i++) {
+        for (uint32_t i = 0; has_all && is_needed && is_good && i < stream->shard_count; i++) {
             is_good =
                 !is_first(stream, &stream->shards[i], from.from) || begin(live, input, i, 0, &from);
         }
@@ -387,10 +368,10 @@ static bool fill_lane(struct shard *shard, enum status status)
 {
     bool has_read = !shard->lane.has_record;
     while (status == STATUS_OK && !shard->lane.has_record && shard->queued > 0) {
-        const struct weir_read_record *piece = &shard->queue[0]->records[shard->at++];
+        const struct weir_read_record *piece = &shard->queue[0].records->records[shard->at++];
         status = lane_add(&shard->lane, bytes_of(piece->data, piece->data_size));
-        if (shard->at == shard->queue[0]->count) {
-            weir_records_free(shard->queue[0]);
+        if (shard->at == shard->queue[0].records->count) {
+            shard_read_free(shard->queue[0]);
             shard->queue[0] = shard->queue[1];
             shard->queued--;
             shard->at = 0;
@@ -416,7 +397,7 @@ bool shard_update(struct shard *shard)
         return fill_lane(shard, STATUS_OK);
     }
     if (shard->queued > 0) {
-        shard->time = (int64_t)shard->queue[0]->records[shard->at].position.arrival_ms;
+        shard->time = (int64_t)shard->queue[0].records->records[shard->at].position.arrival_ms;
     }
     if (shard->has_ended && shard->queued == 0) {
         merge_end(&shard->live->course.merge, shard->number);
@@ -426,6 +407,13 @@ bool shard_update(struct shard *shard)
     return ask(shard);
 }
 
+static void stop_reading(struct shard *shard)
+{
+    shard->has_ended = true;
+    weir_reader_close(shard->reader);
+    shard->reader = NULL;
+}
+
 /* Its children go on where it ended. */
 static bool end_shard(struct shard *shard, const struct weir_records *records)
 {
@@ -433,9 +421,7 @@ static bool end_shard(struct shard *shard, const struct weir_records *records)
     from.from = from.from == WEIR_AT_TIMESTAMP ? WEIR_AT_TIMESTAMP : WEIR_TRIM_HORIZON;
     bool has_all = group_count(shard->live) <= 1;
     uint32_t known = shard->live->options->part.layout.shards[shard->input];
-    shard->has_ended = true;
-    weir_reader_close(shard->reader);
-    shard->reader = NULL;
+    stop_reading(shard);
     for (size_t i = 0; i < records->child_count; i++) {
         const struct weir_child *child = &records->children[i];
         bool is_ours = has_all || (child->shard >= known && child->parents[0] == shard->shard);
@@ -460,7 +446,9 @@ static bool follow_data_key(struct live *live, size_t input, uint32_t data_key)
 static bool take(struct shard *shard)
 {
     struct weir_records *records = shard->records;
+    const struct shard_read read = {records, shard->scanned};
     shard->records = NULL;
+    shard->scanned = NULL;
     shard->is_asked = false;
     shard->live->pending--;
     if (shard->opened) {
@@ -475,7 +463,7 @@ static bool take(struct shard *shard)
     if (shard->error.status != WEIR_OK) {
         char text[sizeof(shard->error.text)];
         (void)snprintf(text, sizeof(text), "%s: %.200s", shard->id, shard->error.text);
-        weir_records_free(records);
+        shard_read_free(read);
         return live_fail(shard->live, shard->error.status, text);
     }
     if (!records || records->count > 0 || records->ended) {
@@ -488,32 +476,39 @@ static bool take(struct shard *shard)
     shard->live->input_gaps += shard->live->stage != STAGE_COMPUTE &&
                                ((has_gap && !shard->is_in_gap) || records_misrouted(records) > 0);
     shard->is_in_gap = records->count == 0 && (has_gap || shard->is_in_gap);
-    shard->at_tip |= records->count == 0 && (records->at_tip || records->ended);
+    if (shard->live->options->until_now && !ends_check_readable(shard, records)) {
+        shard_read_free(read);
+        return false;
+    }
+    if (shard->live->options->until_now && ends_cut_read(shard, records)) {
+        stop_reading(shard);
+    }
     if (records->count > 0) {
-        shard->queue[shard->queued++] = records;
+        shard->queue[shard->queued++] = read;
         return follow_data_key(shard->live, shard->input, records->data_key) &&
                (shard->queued > 1 ? ask(shard) : shard_update(shard));
     }
     bool is_good = true;
-    if (records->ended) {
+    if (shard->has_ended) {
+        is_good = shard_update(shard);
+    } else if (records->ended) {
         is_good = end_shard(shard, records);
     } else if (records->at_tip && shard->queued == 0) {
         int64_t time = idle_time(shard->live, records);
-        shard->rests_until =
-            shard->live->options->until_now ? clock_steady_ms() + IDLE_PAUSE_MS : 0;
+        shard->is_held = false;
         shard->time = time > shard->time ? time : shard->time;
         is_good = shard_update(shard);
     } else {
         is_good = ask(shard);
     }
-    weir_records_free(records);
+    shard_read_free(read);
     return is_good;
 }
 
 bool shards_take(struct live *live, uint32_t wait_ms)
 {
     for (struct shard *s = live->shards; s; s = s->next) {
-        if (s->rests_until != 0 && !ask(s)) {
+        if (s->is_held && !ask(s)) {
             return false;
         }
     }
@@ -556,16 +551,6 @@ void shards_pace(struct live *live)
     }
 }
 
-bool shards_are_at_tip(const struct live *live)
-{
-    for (const struct shard *s = live->shards; s; s = s->next) {
-        if (s->queued > 0 || (!s->has_ended && !s->at_tip)) {
-            return false;
-        }
-    }
-    return true;
-}
-
 void shards_close(struct live *live)
 {
     for (struct shard *s = live->shards; s; s = s->next) {
@@ -580,8 +565,9 @@ void shards_close(struct live *live)
         }
         struct shard *shard = CONTAINER_OF(list_pop(&live->arrived), struct shard, node);
         (void)pthread_mutex_unlock(&live->lock);
-        weir_records_free(shard->records);
+        shard_read_free((struct shard_read){shard->records, shard->scanned});
         shard->records = NULL;
+        shard->scanned = NULL;
         weir_reader_close(shard->opened);
         shard->opened = NULL;
         live->pending--;
@@ -591,7 +577,7 @@ void shards_close(struct live *live)
         struct shard *shard = live->shards;
         live->shards = shard->next;
         for (size_t i = 0; i < shard->queued; i++) {
-            weir_records_free(shard->queue[i]);
+            shard_read_free(shard->queue[i]);
         }
         lane_release(&shard->lane);
         free(shard);

@@ -10,7 +10,6 @@
 
 void table_init(struct table *table, const char *const *headings, size_t columns)
 {
-    CHECK(columns <= TABLE_COLUMNS_MAX);
     *table = (struct table){.headings = headings, .columns = columns};
 }
 
@@ -62,16 +61,22 @@ static void print_cell(FILE *file, const char *text, size_t width, bool right, c
     (void)fputs(last ? "\n" : "  ", file);
 }
 
+static const char *heading_of(const struct table *table, size_t column)
+{
+    const char *heading = table->headings[column];
+    return heading + (heading[0] == '>' || heading[0] == '<');
+}
+
 void table_print(const struct table *table, FILE *file)
 {
     static const char *const colours[] = {"", "\033[32m", "\033[31m", "\033[2m"};
     bool coloured = isatty(fileno(file)) != 0 && getenv("NO_COLOR") == NULL;
+    CHECK(table->columns > 0 && table->columns <= TABLE_COLUMNS_MAX);
     size_t width[TABLE_COLUMNS_MAX] = {0};
-    CHECK(table->columns > 0);
     bool right[TABLE_COLUMNS_MAX] = {0};
     for (size_t i = 0; i < table->columns; i++) {
         right[i] = table->headings[i][0] == '>';
-        width[i] = width_of(table->headings[i] + right[i]);
+        width[i] = width_of(heading_of(table, i));
     }
     for (size_t i = 0; i < table->count; i++) {
         size_t cell = width_of(table->cells[i].text);
@@ -79,8 +84,8 @@ void table_print(const struct table *table, FILE *file)
         width[column] = cell > width[column] ? cell : width[column];
     }
     for (size_t i = 0; i < table->columns; i++) {
-        print_cell(file, table->headings[i] + right[i], width[i], right[i],
-                   coloured ? "\033[1m" : "", i + 1 == table->columns);
+        print_cell(file, heading_of(table, i), width[i], right[i], coloured ? "\033[1m" : "",
+                   i + 1 == table->columns);
     }
     for (size_t i = 0; i < table->count; i++) {
         size_t column = i % table->columns;

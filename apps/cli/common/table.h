@@ -6,8 +6,8 @@
 
 #include "base/bytes.h"
 
-enum { TABLE_COLUMNS_MAX = 20 };
-enum { TABLE_CELL_BYTES = 72 }; /* for callers that wrap or shorten a long text */
+enum { TABLE_COLUMNS_MAX = 1024 }; /* as many as a SELECT may have */
+enum { TABLE_CELL_BYTES = 72 };    /* for callers that wrap or shorten a long text */
 
 enum table_colour { TABLE_PLAIN, TABLE_GOOD, TABLE_BAD, TABLE_FAINT };
 
@@ -17,7 +17,8 @@ struct table_cell {
 };
 
 struct table {
-    const char *const *headings; /* borrowed; one that begins with '>' aligns to the right */
+    const char *const *
+        headings; /* borrowed; one that begins with '>' aligns to the right, with '<' to the left */
     size_t columns;
     struct table_cell *cells; /* row by row */
     size_t count, capacity;

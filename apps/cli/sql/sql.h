@@ -78,5 +78,7 @@ struct show *show_new(const struct program *program, const struct plan *plan, en
 void show_rows(struct show *show, size_t stream, const struct batch *rows);
 /* Prints what was gathered. False: the reader of our output has gone. */
 bool show_flush(struct show *show);
+/* Before the last flush: prints a table that waits for its last row, unless the query has not `ended`. */
+void show_end(struct show *show, bool ended);
 uint64_t show_count(const struct show *show); /* rows, but for errors */
 void show_free(struct show *show);

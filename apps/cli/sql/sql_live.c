@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "apps/analytics/definition/calls.h"
 #include "apps/analytics/prepare/prepare.h"
@@ -202,14 +204,17 @@ struct running {
     const struct program *program;
     struct show *show;
     uint64_t most;
-    const struct plan *plan;
+    struct plan *plan;
     struct table_files *tables;
     struct live_counts counts;
     const struct unmatched *late_fields; /* may be NULL */
     size_t late_fields_shown;
     char waiting[DEFINITION_TROUBLE_BYTES]; /* as it was last shown */
     bool shows_progress, has_unmatched, has_gaps;
+    bool has_line;        /* of progress, for a person */
+    bool is_abandoned;    /* the plan was made to fail, since nobody wants its further rows */
     uint64_t progress_ms; /* clock_steady_ms(): when it is next due */
+    uint64_t begun_ms;    /* by the same clock */
 };
 
 static void warn_of_gaps(struct running *running, const struct live_counts *counts)
@@ -278,9 +283,34 @@ static void print_progress(struct running *running, const struct live_counts *co
     }
 }
 
+/* Whoever reads a pipe may print to the same terminal, so the line ends with the first row there. */
+static void print_progress_line(const struct running *running)
+{
+    struct stat output;
+    uint64_t elapsed_ms = clock_steady_ms() - running->begun_ms;
+    bool is_pipe = fstat(STDOUT_FILENO, &output) == 0 && S_ISFIFO(output.st_mode);
+    if (!running->has_line || elapsed_ms < PROGRESS_EVERY_MS ||
+        (is_pipe && show_count(running->show) > 0)) {
+        return;
+    }
+    char time[TEXT_TIME_BYTES] = "";
+    if (running->counts.records > 0 && running->counts.time_ms > 0) {
+        text_time((uint64_t)running->counts.time_ms, time);
+    }
+    program_progress("%" PRIu64 " records read in %" PRIu64 " s%s%s", running->counts.records,
+                     elapsed_ms / 1000, time[0] != '\0' ? ", up to " : "", time);
+}
+
+/* The end of the input may give millions of rows in one call, which only a failure stops. */
 static void on_rows(void *context, size_t stream, const struct batch *rows)
 {
     struct running *running = context;
+    if (signals_received() != 0 && running->program->until_now &&
+        running->plan->output_count == 0) {
+        running->is_abandoned = true;
+        flow_fail(&running->plan->flow, "stopped");
+        return;
+    }
     show_rows(running->show, stream, rows);
 }
 
@@ -289,14 +319,35 @@ static bool is_over(void *context)
     struct running *running = context;
     table_files_release(running->tables); /* a run has copied their rows before its first round */
     if (clock_steady_ms() >= running->progress_ms) {
+        program_progress_end();
         print_progress(running, &running->counts);
         warn_of_unmatched(running);
         warn_of_waiting(running);
         warn_of_late_fields(running);
         warn_of_gaps(running, &running->counts);
+        print_progress_line(running);
     }
     return !show_flush(running->show) || signals_received() != 0 ||
            running->plan->flow.is_complete || show_count(running->show) >= running->most;
+}
+
+static int take_until(const struct program *program, struct live_options *out)
+{
+    struct read_place place;
+    struct error why;
+    if (place_read(program->until != NULL ? program->until : "now", program->until_what, &place,
+                   &why) != STATUS_OK) {
+        return program_fail(program, WEIR_INVALID, "--until: %s", why.text);
+    }
+    if (place.from != WEIR_LATEST && place.from != WEIR_AT_TIMESTAMP) {
+        return program_fail(program, WEIR_INVALID, "--until must be now or a time");
+    }
+    if (place.from == WEIR_AT_TIMESTAMP &&
+        (out->from.from == WEIR_LATEST || place.timestamp_ms <= out->from.timestamp_ms)) {
+        return program_fail(program, WEIR_INVALID, "--until is not after the starting position");
+    }
+    out->until_ms = place.from == WEIR_AT_TIMESTAMP ? (int64_t)place.timestamp_ms : 0;
+    return sql_limits(program, &out->limits);
 }
 
 static int take_options(struct program *program, struct live_options *out)
@@ -314,7 +365,7 @@ static int take_options(struct program *program, struct live_options *out)
     out->from.from = place.from;
     out->from.uncounted = args_given(&program->args, "--uncounted", 0) != NULL;
     out->from.timestamp_ms = place.timestamp_ms;
-    return sql_limits(program, &out->limits);
+    return take_until(program, out);
 }
 
 /* That of `errors` and `tail` must not be taken for the counts of the application. */
@@ -350,6 +401,37 @@ static enum weir_status learn_schemas(const struct live_options *options, struct
     return status != WEIR_OK || serde_history_write(&history, out) == STATUS_OK
                ? status
                : call_lacks_memory(error);
+}
+
+/* A query that was stopped or has failed prints no table, and its exit code says so. */
+static int run_and_report(struct running *running, const struct live_options *options,
+                          enum show_mode mode)
+{
+    const struct program *program = running->program;
+    struct weir_error error;
+    running->has_line = program->until_now && !program->quiet && !running->shows_progress &&
+                        isatty(STDERR_FILENO) != 0;
+    running->begun_ms = clock_steady_ms();
+    signals_take(NULL);
+    bool has_failed = live_run(options, &error) != WEIR_OK && !running->is_abandoned;
+    bool is_stopped = program->until_now && signals_received() != 0;
+    program_progress_end();
+    show_end(running->show, !has_failed && !is_stopped);
+    bool is_lost = !show_flush(running->show) && !program_reader_is_gone();
+    int exit_code = has_failed ? program_error(program, &error) : EXIT_CODE_OK;
+    print_progress(running, &running->counts);
+    warn_of_unmatched(running);
+    warn_of_late_fields(running);
+    warn_of_gaps(running, &running->counts);
+    if (!has_failed && is_stopped) {
+        exit_code = program_fail(program, WEIR_CANCELLED, "stopped: the results may be incomplete");
+    } else if (!has_failed && is_lost) {
+        exit_code = program_fail(program, WEIR_IO, "the rows cannot be written to standard output");
+    }
+    if (!program->quiet && !running->shows_progress) {
+        print_summary(mode, &running->counts, show_count(running->show));
+    }
+    return exit_code;
 }
 
 int sql_run_plan(struct program *program, struct plan *plan, struct table_files *tables,
@@ -393,24 +475,27 @@ int sql_run_plan(struct program *program, struct plan *plan, struct table_files 
                                  : program_fail(program, WEIR_NO_MEMORY, "out of memory");
     if (exit_code == EXIT_CODE_OK) {
         options.from.uncounted |= mode != SHOW_ALL;
-        signals_take(NULL);
-        exit_code =
-            live_run(&options, &error) == WEIR_OK ? EXIT_CODE_OK : program_error(program, &error);
-        (void)show_flush(running.show);
-        print_progress(&running, &running.counts);
-        warn_of_unmatched(&running);
-        warn_of_late_fields(&running);
-        warn_of_gaps(&running, &running.counts);
-        if (exit_code == EXIT_CODE_OK && program->until_now && signals_received() != 0) {
-            exit_code =
-                program_fail(program, WEIR_CANCELLED, "stopped: the results may be incomplete");
-        }
-        if (!program->quiet && !running.shows_progress) {
-            print_summary(mode, &running.counts, show_count(running.show));
-        }
+        exit_code = run_and_report(&running, &options, mode);
     }
     show_free(running.show);
     return exit_code;
+}
+
+static int check_csv(const struct program *program, const struct plan *plan)
+{
+    const char *other = program->json                                         ? "--json"
+                        : args_given(&program->args, "--progress", 0) != NULL ? "--progress"
+                                                                              : NULL;
+    if (args_given(&program->args, "--csv", 0) == NULL) {
+        return EXIT_CODE_OK;
+    }
+    if (other != NULL) {
+        return program_fail(program, WEIR_INVALID, "--csv and %s exclude each other", other);
+    }
+    return plan->select != SIZE_MAX && !plan->streams[plan->select].deletion
+               ? EXIT_CODE_OK
+               : program_fail(program, WEIR_INVALID,
+                              "--csv needs a text that ends with a plain SELECT");
 }
 
 /* With --until-now, a query does not read what it writes. One that only prints stores no wrong row. */
@@ -454,6 +539,7 @@ int sql_run(struct program *program, const char *path, struct bytes code)
     if (args_given(&program->args, "--dry-run", 0) != NULL) {
         plan->output_count = 0;
     }
+    exit_code = exit_code == EXIT_CODE_OK ? check_csv(program, plan) : exit_code;
     exit_code = exit_code == EXIT_CODE_OK && !only_checks ? check_run(program, plan) : exit_code;
     exit_code = exit_code == EXIT_CODE_OK && !only_checks
                     ? sql_run_plan(program, plan, &tables, SHOW_ALL, (struct sql_stored){0})
@@ -465,6 +551,7 @@ int sql_run(struct program *program, const char *path, struct bytes code)
 int run_sql_file(struct program *program, const char *const *words)
 {
     AUTO(buf_release) struct buf code = {0};
+    program->until_now |= program->until != NULL;
     int exit_code = sql_read_file(program, words[0], &code);
     return exit_code == EXIT_CODE_OK ? sql_run(program, words[0], buf_bytes(&code)) : exit_code;
 }

@@ -10,8 +10,14 @@
 #include "apps/cli/common/signals.h"
 #include "apps/cli/sql/sql.h"
 
-static const char help[] =
-    "CREATE … and DROP … end with a ';' and last for this session. SELECT and INSERT run\nuntil Ctrl-C.\n  \\d  list definitions    \\q  quit\n";
+static void print_prompt_help(const struct program *program)
+{
+    (void)printf(
+        "CREATE … and DROP … end with a ';' and last for this session. SELECT and INSERT\n%s\n  \\d  list definitions    \\q  quit\n",
+        program->until_now
+            ? "read the existing records. Ctrl-C stops them."
+            : "run until Ctrl-C. For the existing records, start with weir sql --until-now.");
+}
 
 /* Whether a statement ends here: a ';' that is in no text, name or comment. */
 static bool is_ended(struct bytes text)
@@ -95,6 +101,7 @@ static void list_streams(struct program *program, struct bytes kept)
 int run_sql(struct program *program, const char *const *words)
 {
     (void)words;
+    program->until_now |= program->until != NULL;
     if (program->query) {
         return sql_run(program, "query", bytes_of_string(program->query));
     }
@@ -104,7 +111,7 @@ int run_sql(struct program *program, const char *const *words)
     size_t room = 0;
     bool is_terminal = isatty(STDIN_FILENO) != 0;
     if (is_terminal) {
-        (void)fputs(help, stdout);
+        print_prompt_help(program);
     }
     int exit_code = EXIT_CODE_OK; /* of the first statement that failed */
     while (signals_received() == 0) {
@@ -120,7 +127,7 @@ int run_sql(struct program *program, const char *const *words)
             if (line[1] == 'd') {
                 list_streams(program, buf_bytes(&kept));
             } else {
-                (void)fputs(help, stdout);
+                print_prompt_help(program);
             }
         } else if (!append(&text, bytes_of(line, (size_t)size))) {
             return program_fail(program, WEIR_NO_MEMORY, "out of memory");

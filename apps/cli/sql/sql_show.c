@@ -1,26 +1,79 @@
-/* Rows of a running query: a table that moves on a terminal, JSON for programs. */
+/* Rows of a running query: a table on a terminal, JSON or CSV for programs. */
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "apps/cli/common/print.h"
 #include "apps/cli/sql/sql.h"
 #include "base/hex.h"
+#include "base/text.h"
+#include "lib/record/csv_write.h"
 
 enum { WIDTH_MAX = 32, ROWS_PER_HEADING = 40, OUT_BYTES = 1 << 20 };
+enum { ROWS_PER_PAGE = 1000 };
+
+enum show_form {
+    ROWS_AS_JSON,
+    ROWS_AS_CSV,
+    ROWS_AS_MOVING_TABLE, /* a table whose rows appear as they come, so types decide the widths */
+    ROWS_AS_PAGES,        /* of a query that ends: a table that fits its rows */
+};
 
 struct show {
     const struct plan *plan;
     enum show_mode mode;
+    enum show_form form;
     struct arena arena;
-    struct record_writer **writers;
+    struct record_writer **writers; /* of each stream; for CSV, of each column */
+    struct table page;
     struct json out;
     uint64_t count, most; /* rows given, and wanted */
     bool is_cut;          /* nobody reads what is printed */
     size_t stream;        /* whose heading stands above */
     unsigned since_heading;
-    bool as_json, has_several, is_terminal, is_quiet, marks_changes;
+    bool has_several, is_quiet, marks_changes;
 };
+
+static void begin_csv(struct show *show)
+{
+    const struct plan_stream *of = &show->plan->streams[show->plan->select];
+    const struct record_format csv = {.kind = RECORD_CSV};
+    show->writers = arena_take(&show->arena, of->count * sizeof(struct record_writer *));
+    for (size_t i = 0; show->writers && i < of->count; i++) {
+        show->writers[i] = record_writer_new(&show->arena, &csv, &of->columns[i], 1);
+        show->out.failed |= csv_write_cell(of->columns[i].name, i + 1 < of->count ? "," : "\n",
+                                           &show->out.out) != STATUS_OK;
+    }
+}
+
+static void begin_pages(struct show *show)
+{
+    const struct plan_stream *of = &show->plan->streams[show->plan->select];
+    const char **headings = arena_take(&show->arena, of->count * sizeof(*headings));
+    for (size_t i = 0; headings && i < of->count; i++) {
+        AUTO(buf_release) struct buf name = {0};
+        show->out.failed |= print_append(&name, of->columns[i].name, PRINT_ONE_LINE) != STATUS_OK;
+        headings[i] = (const char *)arena_format(&show->arena, "%c%.*s",
+                                                 type_is_number(of->columns[i].type) ? '>' : '<',
+                                                 (int)name.size, (const char *)name.data)
+                          .data;
+    }
+    table_init(&show->page, headings, of->count);
+}
+
+static enum show_form choose_show_form(const struct program *program, const struct plan *plan,
+                                       enum show_mode mode)
+{
+    if (args_given(&program->args, "--csv", 0) != NULL) {
+        return ROWS_AS_CSV;
+    }
+    if (program->json || !print_is_to_terminal()) {
+        return ROWS_AS_JSON;
+    }
+    /* In the Kinesis dialect, a row's time says which window it is of. */
+    bool is_answer = program->until_now && mode == SHOW_ALL && plan->select != SIZE_MAX &&
+                     plan->is_select_standard && plan->output_count == 0;
+    return is_answer ? ROWS_AS_PAGES : ROWS_AS_MOVING_TABLE;
+}
 
 struct show *show_new(const struct program *program, const struct plan *plan, enum show_mode mode,
                       uint64_t most)
@@ -34,8 +87,7 @@ struct show *show_new(const struct program *program, const struct plan *plan, en
     show->mode = mode;
     show->most = most;
     show->stream = SIZE_MAX;
-    show->is_terminal = isatty(STDOUT_FILENO) != 0;
-    show->as_json = program->json || !show->is_terminal;
+    show->form = choose_show_form(program, plan, mode);
     show->is_quiet = program->quiet;
     show->marks_changes = args_given(&program->args, "--changes", 0) != NULL;
     show->has_several = plan->select == SIZE_MAX;
@@ -45,6 +97,11 @@ struct show *show_new(const struct program *program, const struct plan *plan, en
     for (size_t i = 0; show->writers && i < plan->stream_count; i++) {
         show->writers[i] = record_writer_new(&show->arena, &json, plan->streams[i].columns,
                                              plan->streams[i].count);
+    }
+    if (show->form == ROWS_AS_CSV) {
+        begin_csv(show);
+    } else if (show->form == ROWS_AS_PAGES) {
+        begin_pages(show);
     }
     if (show->arena.failed) {
         show_free(show);
@@ -57,6 +114,7 @@ void show_free(struct show *show)
 {
     if (show) {
         arena_release(&show->arena);
+        table_release(&show->page);
         json_release(&show->out);
         free(show);
     }
@@ -108,7 +166,59 @@ static void show_json(struct show *show, size_t stream, const struct batch *rows
     put_line_end(show);
 }
 
+/* ---- CSV ---- */
+
+/* Text is always quoted, so an empty one differs from NULL. */
+static void show_csv(struct show *show, const struct batch *rows, size_t row)
+{
+    const struct plan_stream *of = &show->plan->streams[show->plan->select];
+    for (size_t i = 0; i < of->count; i++) {
+        const struct column *column = &rows->columns[COLUMN_FIRST + i];
+        if (type_is_text(of->columns[i].type) && !column->nulls[row]) {
+            show->out.failed |=
+                csv_write_cell(column->cells[row].text, "", &show->out.out) != STATUS_OK;
+        } else {
+            record_write(show->writers[i], rows, row, COLUMN_FIRST + i, &show->out);
+        }
+        put(show, i + 1 < of->count ? "," : "\n", 1);
+    }
+}
+
 /* ---- tables ---- */
+
+static void print_page(struct show *show)
+{
+    program_progress_end();
+    show->out.failed |= show->page.failed;
+    if (!show->out.failed) {
+        (void)fputs(show->count > ROWS_PER_PAGE ? "\n" : "", stdout);
+        table_print(&show->page, stdout);
+    }
+    table_release(&show->page);
+    table_init(&show->page, show->page.headings, show->page.columns);
+}
+
+/* A long text is cut, except in the last column. */
+static void add_to_page(struct show *show, const struct batch *rows, size_t row)
+{
+    const struct plan_stream *of = &show->plan->streams[show->plan->select];
+    for (size_t i = 0; i < of->count; i++) {
+        const struct column *column = &rows->columns[COLUMN_FIRST + i];
+        AUTO(buf_release) struct buf shown = {0};
+        char room[CELL_TEXT_BYTES];
+        struct bytes text = column->nulls[row]
+                                ? bytes_of_string("NULL")
+                                : cell_text(of->columns[i].type, column->cells[row], room);
+        struct bytes part = i + 1 < of->count ? utf8_cut(text, TABLE_CELL_BYTES) : text;
+        show->out.failed |= print_append(&shown, part, PRINT_ONE_LINE) != STATUS_OK;
+        table_add(&show->page, column->nulls[row] ? TABLE_FAINT : TABLE_PLAIN, "%.*s%s",
+                  (int)shown.size, shown.size > 0 ? (const char *)shown.data : "",
+                  part.size < text.size ? "…" : "");
+    }
+    if (show->count % ROWS_PER_PAGE == 0) {
+        print_page(show);
+    }
+}
 
 static size_t width_of(const struct record_column *column)
 {
@@ -193,7 +303,7 @@ static void show_table(struct show *show, size_t stream, const struct batch *row
     put_line_end(show);
 }
 
-/* ---- both ---- */
+/* ---- all forms ---- */
 
 /* Name and message of a row of the error stream, to standard error. */
 static void show_error(const struct batch *rows, size_t row)
@@ -202,6 +312,7 @@ static void show_error(const struct batch *rows, size_t row)
     struct bytes name = rows->columns[COLUMN_FIRST + 2].cells[row].text;
     struct bytes text = rows->columns[COLUMN_FIRST + 3].cells[row].text;
     (void)time_print(TYPE_TIMESTAMP, batch_time(rows, row), time);
+    program_progress_end();
     (void)fprintf(stderr, "%s %.*s: %.*s\n", time, NAME_ARGUMENTS(name), (int)text.size,
                   (const char *)text.data);
 }
@@ -233,17 +344,18 @@ static void show_failure(struct show *show, const struct batch *rows, size_t row
                  {"pump", " in ", text_at(rows, PUMP, row)},
                  {"message", ": ", text_at(rows, MESSAGE, row)},
                  {"record", "\n    ", buf_bytes(&record)}};
+    bool as_json = show->form == ROWS_AS_JSON;
     show->out.needs_comma = false;
-    put(show, "{", show->as_json ? 1 : 0);
+    put(show, "{", as_json ? 1 : 0);
     for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
-        if (show->as_json) {
+        if (as_json) {
             json_text(&show->out, parts[i].key, parts[i].value);
         } else if (parts[i].value.size > 0) {
             put(show, parts[i].separator, strlen(parts[i].separator));
             put_cell(show, &text, parts[i].value, true);
         }
     }
-    put(show, "}", show->as_json ? 1 : 0);
+    put(show, "}", as_json ? 1 : 0);
     put_line_end(show);
 }
 
@@ -257,31 +369,48 @@ void show_rows(struct show *show, size_t stream, const struct batch *rows)
         if (is_errors && !show->is_quiet) {
             show_error(rows, row);
         }
-        if (is_errors || show->count == show->most) {
+        bool is_foreign = show->form == ROWS_AS_CSV && stream != show->plan->select;
+        if (is_errors || is_foreign || show->count == show->most) {
             continue;
         }
         show->count++;
         if (show->mode == SHOW_ERRORS) {
             show_failure(show, rows, row);
-        } else if (show->as_json) {
+        } else if (show->form == ROWS_AS_JSON) {
             show_json(show, stream, rows, row);
+        } else if (show->form == ROWS_AS_CSV) {
+            show_csv(show, rows, row);
+        } else if (show->form == ROWS_AS_PAGES) {
+            add_to_page(show, rows, row);
         } else {
             show_table(show, stream, rows, row);
         }
     }
     if (show->out.out.size > OUT_BYTES) { /* one window may give more than there is memory */
-        show->is_cut |= !show_flush(show);
+        (void)show_flush(show);
     }
 }
 
 bool show_flush(struct show *show)
 {
     const struct bytes text = buf_bytes(&show->out.out); /* a table has our colours */
-    bool is_written =
-        (show->as_json ? print_data(text) : fwrite(text.data, 1, text.size, stdout) == text.size) &&
-        fflush(stdout) == 0 && !show->out.failed && !show->is_cut;
+    if (text.size > 0) {
+        program_progress_end();
+    }
+    bool is_written = (show->form != ROWS_AS_MOVING_TABLE
+                           ? print_data(text)
+                           : fwrite(text.data, 1, text.size, stdout) == text.size) &&
+                      fflush(stdout) == 0 && !show->out.failed && !show->is_cut;
     show->out.out.size = 0;
+    show->is_cut = !is_written;
     return is_written;
+}
+
+void show_end(struct show *show, bool ended)
+{
+    if (ended && show->form == ROWS_AS_PAGES && (show->count == 0 || show->page.count > 0)) {
+        print_page(show);
+    }
 }
 
 uint64_t show_count(const struct show *show)

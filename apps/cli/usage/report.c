@@ -121,8 +121,7 @@ static void add_usage_row(struct table *table, const struct usage_report *report
 
 int usage_print_table(const struct program *program, const struct usage_report *report)
 {
-    static_assert(USAGE_UNITS + 4 <= TABLE_COLUMNS_MAX, "all columns fit");
-    const char *headings[TABLE_COLUMNS_MAX] = {"FROM"};
+    const char *headings[USAGE_UNITS + 4] = {"FROM"};
     char cost[PRICES_CURRENCY_BYTES + 8];
     size_t columns = report->has_steps;
     headings[columns++] = "TEAM";

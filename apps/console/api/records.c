@@ -10,6 +10,7 @@
 #include "base/minmax.h"
 #include "base/text.h"
 #include "lib/gzip/gzip.h"
+#include "lib/record/csv_write.h"
 #include "lib/record/details.h"
 
 enum { PART_BYTES = 64 * 1024, PUT_MS = 10000, PIECE_BYTES = 256 * 1024, DRAIN_POLL_MS = 5 };

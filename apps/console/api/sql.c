@@ -74,6 +74,7 @@ struct query {
     struct watch_progress progress;
     struct current current; /* of updating results */
     bool has_progress, has_changes;
+    bool has_end; /* its rows may be sorted, so the first ones are sent, and none after a gap */
     size_t noted; /* bytes of standard error that were sent */
 };
 
@@ -184,6 +185,7 @@ static void take_line(struct query *query, struct bytes line)
     query->progress.found++;
     if (query->allowance == 0 || query->rows.out.size + line.size > EVENT_BYTES_MAX) {
         query->skipped++;
+        query->allowance = query->has_end ? 0 : query->allowance;
     } else {
         query->allowance--;
         write_row(line, &arena, &query->rows);
@@ -211,7 +213,9 @@ static void send_news(struct query *query)
         watch_send_progress(query->watch, &query->progress);
         query->has_progress = false;
     }
-    query->allowance = min_u64(ROWS_AT_ONCE, query->allowance + ROWS_PER_SEND);
+    if (!query->has_end) {
+        query->allowance = min_u64(ROWS_AT_ONCE, query->allowance + ROWS_PER_SEND);
+    }
 }
 
 /* The newest lines stay, because the last one may be why it fails. */
@@ -264,6 +268,8 @@ static void run_query(struct watch *watch, struct call *call)
         if (strcmp(param->name, "live") != 0 && strcmp(param->name, "watch") != 0) {
             params.list[params.count++] = *param;
         }
+        query.has_end |= strcmp(param->name, "until") == 0 ||
+                         (strcmp(param->name, "until_now") == 0 && param->number != 0);
     }
     if (command_line_build(
             "weir sql - --json --progress --changes --uncounted --memory=64 --disk=0 <{sql}",

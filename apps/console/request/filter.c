@@ -42,22 +42,3 @@ enum status record_filter_test(struct record_filter *filter, const struct weir_r
                ? STATUS_NOT_FOUND
                : record_search_test(&filter->search, bytes_of(record->data, record->data_size));
 }
-
-enum status csv_write_cell(struct bytes text, const char *end, struct buf *out)
-{
-    if (buf_reserve(out, 2 * text.size + 3) != STATUS_OK) {
-        return STATUS_NO_MEMORY;
-    }
-    out->data[out->size++] = '"';
-    if (text.size > 0 && text.data[0] != '\0' && strchr("=+-@\t\r\n", text.data[0]) != NULL) {
-        out->data[out->size++] = '\'';
-    }
-    for (size_t i = 0; i < text.size; i++) {
-        if (text.data[i] == '"') {
-            out->data[out->size++] = '"';
-        }
-        out->data[out->size++] = text.data[i];
-    }
-    out->data[out->size++] = '"';
-    return buf_append(out, end, strlen(end));
-}

@@ -22,6 +22,3 @@ bool record_filter_is_empty(const struct record_filter *filter);
 /* As record_search_test(). */
 NODISCARD enum status record_filter_test(struct record_filter *filter,
                                          const struct weir_read_record *record);
-
-/* Appends a quoted cell that a spreadsheet does not take for a formula, and then `end`. NO_MEMORY. */
-NODISCARD enum status csv_write_cell(struct bytes text, const char *end, struct buf *out);

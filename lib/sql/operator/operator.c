@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "lib/sql/operator/internal.h"
+#include "lib/sql/operator/needed.h"
 #include "lib/sql/operator/temporal.h"
 
 void flow_fail(struct flow *flow, const char *format, ...)
@@ -318,6 +319,16 @@ static bool project_partition(const struct op *op, const bool *const in[2], bool
     }
     out[project->count - 1] |= project->completed != 0 && in[0][project->completed];
     return true;
+}
+
+struct expression *const *project_columns(const struct op *op, size_t *out_count)
+{
+    const struct project *project = (const struct project *)op;
+    if (op->kind->rows != project_rows || project->retimed) {
+        return NULL;
+    }
+    *out_count = project->count;
+    return project->columns;
 }
 
 void project_completes_key(struct op *op, size_t column)

@@ -1,6 +1,7 @@
 /* In-application streams, which give their rows to all readers. */
 #include "base/minmax.h"
 #include "lib/sql/operator/internal.h"
+#include "lib/sql/operator/needed.h"
 
 struct subscriber {
     struct subscriber *next;
@@ -218,6 +219,11 @@ struct op *stream_op_new(struct arena *arena, size_t index)
 void stream_op_export(struct op *op, size_t index)
 {
     CONTAINER_OF(op, struct stream, op)->index = index;
+}
+
+bool stream_op_is_inner(const struct op *op)
+{
+    return op->kind->rows == stream_rows && ((const struct stream *)op)->index == SIZE_MAX;
 }
 
 bool stream_op_require_time(struct arena *arena, struct op *op, const struct expression *time)

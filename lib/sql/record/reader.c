@@ -426,3 +426,22 @@ struct record_reader *record_reader_new(struct arena *arena, const struct record
     }
     return reader->unfolded && reader->twins && reader->places ? reader : NULL;
 }
+
+struct record_reader *record_reader_copy(struct arena *arena, const struct record_reader *reader,
+                                         const struct record_column *columns,
+                                         struct unmatched *unmatched)
+{
+    const struct record_reader *fresh = record_reader_new(
+        arena, &reader->format, columns, reader->total, (struct place){0}, &(struct sql_errors){0});
+    struct record_reader *copy = arena_take(arena, sizeof(*copy));
+    if (!fresh || !copy) {
+        return NULL;
+    }
+    *copy = *reader; /* all its settings, but nothing that reading changes */
+    copy->columns = columns;
+    copy->root = fresh->root;
+    copy->layouts = fresh->layouts;
+    copy->places = fresh->places;
+    copy->unmatched = reader->unmatched ? unmatched : NULL;
+    return copy;
+}

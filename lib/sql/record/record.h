@@ -96,6 +96,12 @@ void record_reader_keep_text_keys(struct record_reader *reader, bool keeps);
 struct unmatched;
 void record_reader_note_unmatched(struct record_reader *reader, struct unmatched *to);
 
+/* One that reads the same rows, for another thread. `columns` are a copy of the reader's. If that notes
+ * unmatched names, this one does so in *unmatched. NULL: the arena has failed. */
+struct record_reader *record_reader_copy(struct arena *arena, const struct record_reader *reader,
+                                         const struct record_column *columns,
+                                         struct unmatched *unmatched);
+
 /* NULL: the text is UTF-8. Else what it is instead, as "UTF-16, not UTF-8", and from where on. */
 const char *record_encoding(struct bytes text, size_t *out_offset);
 

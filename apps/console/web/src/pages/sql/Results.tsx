@@ -67,7 +67,7 @@ function Rows({ run }: { run: Run }) {
   const rows = (current ?? run).rows.filter(isChosen);
   const total = current ? rows.length + current.more : run.total;
   const hidden = current ? current.more : run.total - run.rows.length;
-  const isReversed = !run.untilNow && !current;
+  const isReversed = !run.hasEnd && !current;
   const columns = columnsOf(rows);
   const numeric = columns.flatMap(({ title, kind }, index) => (kind === "number" ? [{ title, index }] : []));
   const points = current?.history.filter(isChosen) ?? rows;
@@ -92,6 +92,11 @@ function Rows({ run }: { run: Run }) {
           )}
         </div>
         <Failure error={run.end?.error} />
+        {run.hasEnd && run.end?.reason === "stopped" && (
+          <Notice tone="warning">
+            <p>The query was stopped before the end of its period, so the result is incomplete.</p>
+          </Notice>
+        )}
         {!run.end?.error &&
           run.notes.map((note) => (
             <Notice key={note} tone="warning">

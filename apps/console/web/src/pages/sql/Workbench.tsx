@@ -8,9 +8,10 @@ import { sentence } from "@/lib/text";
 import { Button } from "@/ui/Button";
 import { Copy } from "@/ui/Copy";
 import { Editor } from "@/ui/Editor";
-import { Field } from "@/ui/Field";
+import { type Binding, Field } from "@/ui/Field";
 import { Card } from "@/ui/Layout";
 import { Notice } from "@/ui/Status";
+import { TimeField } from "@/ui/Time";
 import { Catalog } from "./Catalog";
 import { beginDraft, draft } from "./draft";
 import { KeepRunning, UpdateApplication } from "./KeepRunning";
@@ -24,6 +25,29 @@ const STARTS = {
   now: "now, or START AT",
 };
 const ENDS = { "": "stopped", now: "now" };
+
+interface PlaceProps extends Binding {
+  label: string;
+  options: Record<string, string>;
+  /** What the field for a time begins with. */
+  example: string;
+}
+
+/** One of `options`, or a time that is typed beside them. */
+function Place({ label, options, example, value, onChange }: PlaceProps) {
+  const isTime = !Object.hasOwn(options, value);
+  return (
+    <>
+      <Field
+        label={label}
+        options={{ ...options, time: "a time" }}
+        value={isTime ? "time" : value}
+        onChange={(chosen) => onChange(chosen === "time" ? example : chosen)}
+      />
+      {isTime && <TimeField label={`${label} time`} value={value} onChange={onChange} />}
+    </>
+  );
+}
 
 function Message({ message: { severity, line, message, hint } }: { message: SqlMessage }) {
   return (
@@ -54,11 +78,11 @@ export function Workbench() {
   const [edited] = useParam("app");
   const [tables, setTables] = useState<Record<string, string[]>>({});
   const settled = useDebounced(sql, 500);
-  const check = useApi("POST /sql/check", sql.trim() && settled === sql ? { sql } : null, ONCE).data;
+  const checked = sql.trim() && settled === sql ? { sql, until_now: until !== "" } : null;
+  const check = useApi("POST /sql/check", checked, ONCE).data;
   const { run, start, stop } = useQuery();
   const running = run && !run.end;
-  const execute = () =>
-    sql.trim() && start(sql, from === "now" && !until ? "" : from.replace("now", "latest"), until === "now");
+  const execute = () => sql.trim() && start(sql, from === "now" && !until ? "" : from, until);
   useShortcut("Ctrl+Enter", execute);
   useShortcut("Escape", stop);
   return (
@@ -82,8 +106,8 @@ export function Workbench() {
             >
               {running ? "Stop" : "Run"}
             </Button>
-            <Field label="From" options={STARTS} value={from} onChange={setFrom} />
-            <Field label="Until" options={ENDS} value={until} onChange={setUntil} />
+            <Place label="From" options={STARTS} example="1d" value={from} onChange={setFrom} />
+            <Place label="Until" options={ENDS} example="10m" value={until} onChange={setUntil} />
             <div className="row end">
               <Copy text={location.origin + here({ sql, app: null })} what="a link to this query" />
               {edited ? <UpdateApplication name={edited} sql={sql} /> : <KeepRunning sql={sql} />}

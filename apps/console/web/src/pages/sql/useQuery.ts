@@ -10,14 +10,14 @@ export interface NumberedRow extends SqlRow {
 }
 
 export interface Run {
-  /** The last ones, oldest first. */
+  /** The last ones, oldest first; of a query with an end, the first ones. */
   rows: NumberedRow[];
   /** With those that were skipped or dropped. */
   total: number;
   /** Of updating results: one row for each key, how many more there are, and earlier rows for charts. */
   current?: { rows: NumberedRow[]; more: number; history: SqlRow[] };
   notes: string[];
-  untilNow: boolean;
+  hasEnd: boolean;
   progress?: Progress;
   end?: Pick<End, "reason" | "error">;
 }
@@ -41,12 +41,13 @@ export function useQuery() {
   const update = (change: (old: Run) => Partial<Run>) => setRun((old) => old && { ...old, ...change(old) });
   useEffect(() => () => stopWatch.current?.(), []);
 
-  const start = (sql: string, from: string, untilNow: boolean) => {
+  /** Without `until`, the query follows the stream. */
+  const start = (sql: string, from: string, until: string) => {
     stopWatch.current?.();
-    setRun({ rows: [], total: 0, notes: [], untilNow });
+    setRun({ rows: [], total: 0, notes: [], hasEnd: until !== "" });
     stopWatch.current = watch(
       "POST /live/:live/queries",
-      { sql, from, until_now: untilNow, dry_run: true },
+      { sql, from, until, dry_run: true },
       {
         rows: (event) => update((old) => withRows(old, event)),
         progress: (progress) =>
