@@ -89,6 +89,7 @@ def test_directories_that_were_set_aside_expire_unless_they_have_lost_records(bi
         lost = sites.wait(a, "all servers have set aside", lambda: len(set_aside(a)) == 4 and set_aside(a))
         assert "set-aside-" in sites.wait(a, "health names them", lambda: sites.findings(a).get("lost_data_set_aside"))["what"]
 
+        sites.ctl(b, "site dismiss --accept-loss")  # which is in the state that `a` restores, but is not about its directories
         switch(sites, b, a)
         sites.wait(b, "health names them", lambda: "data_set_aside" in sites.findings(b))
         assert len(set_aside(b)) == 4

@@ -208,6 +208,8 @@ static void standby_exchange_hint(struct standby *s)
         if (hint.line == s->lines.primary->line && hint.handover != s->handover) {
             s->handover = hint.handover;
             s->hurries_until_ms = clock_steady_ms() + STANDBY_SWITCH_MS;
+        } else if (hint.line != 0 && hint.line != s->lines.primary->line) {
+            s->hurries_until_ms = 0; /* that switch is over */
         }
         s->hint_ms = clock_steady_ms() + STANDBY_HINT_MS;
     }
@@ -371,6 +373,10 @@ static enum status standby_offer(struct standby *s, const Weir__SiteStart *next,
         status = standby_stage_all(s, 0, error);
     }
     if (status == STATUS_OK && next->at_ms != 0) {
+        status = standby_stage_all(s, 0, error); /* an old state lacks the latest revocations */
+        if (status != STATUS_OK) {
+            return standby_is_early(status) ? STATUS_OK : status;
+        }
         status = standby_fetch_at(s->lane, &s->lines, next->at_ms, &s->state, error);
         if (status == STATUS_KEY_DENIED || status == STATUS_NOT_FOUND || status == STATUS_CORRUPT) {
             standby_decline(s, next);
