@@ -62,14 +62,30 @@ void archive_raise_old_keep(struct db *db, Weir__ArchiveSettings *archive)
     }
 }
 
+struct retained_streams {
+    struct buf all; /* of struct db_stream */
+    bool has_failed;
+};
+
+static void note_retained_stream(const struct db_stream *stream, void *context)
+{
+    struct retained_streams *streams = context;
+    streams->has_failed |= !stream_is_ledger(stream->name) &&
+                           buf_append(&streams->all, stream, sizeof(*stream)) != STATUS_OK;
+}
+
 void archive_keep_as_then(struct db *db, uint64_t age_ms)
 {
-    struct db_stream stream;
-    for (uint32_t id = 1; id < db_meta(db)->next_stream; id++) {
-        if (db_stream_get(db, id, &stream) && !stream_is_ledger(stream.name)) {
-            stream.retention_hours = archive_retention_after_hours(stream.retention_hours, age_ms);
-            db_stream_put(db, &stream);
-        }
+    struct retained_streams streams = {0};
+    db_stream_each(db, note_retained_stream, &streams);
+    struct db_stream *all = (void *)streams.all.data;
+    for (size_t i = 0; i < streams.all.size / sizeof(*all); i++) {
+        all[i].retention_hours = archive_retention_after_hours(all[i].retention_hours, age_ms);
+        db_stream_put(db, &all[i]);
+    }
+    buf_release(&streams.all);
+    if (streams.has_failed) {
+        db_abort(db, STATUS_NO_MEMORY, "out of memory");
     }
 }
 
