@@ -25,6 +25,7 @@ weir_library(sql_operator
             operator/needed.c operator/expiry.c operator/lineage.c operator/lookup.c
             operator/codec.c operator/archive.c operator/map.c operator/spool.c operator/persist.c operator/split.c operator/outlet.c operator/aggregation.c
             operator/members.c operator/hop.c operator/totals.c operator/top.c operator/reorder.c operator/watermark.c operator/watermark_split.c operator/limit.c
+            operator/final.c
     LINK sql_value sql_record sql_store delivery_name PkgConfig::PCRE2 m)
 
 weir_library(sql_record
@@ -39,6 +40,7 @@ weir_library(sql_plan
             plan/top.c plan/distinct.c plan/offset.c plan/nodes.c plan/typed.c plan/zones.c plan/union.c plan/unread.c
             plan/changing.c plan/deletions.c plan/diff.c plan/heirs.c plan/carry.c plan/settle.c plan/temporal.c
             plan/explain.c plan/exact.c plan/advice.c plan/table.c plan/rising.c plan/bounds.c plan/epoch.c plan/partition.c
+            plan/final.c plan/subquery.c plan/over.c
     LINK sql_text sql_record sql_operator)
 
 weir_library(sql_task SOURCES task/task.c task/errors.c task/deferred.c task/output.c task/record.c task/replay.c task/scanner.c

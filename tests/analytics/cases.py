@@ -85,7 +85,7 @@ def replay(weir: pathlib.Path, sql: str, records: str) -> list[dict]:
     with tempfile.TemporaryDirectory(prefix="weir-cases-") as folder:
         (application := pathlib.Path(folder) / "app.sql").write_text(sql)
         (lines := pathlib.Path(folder) / "input.jsonl").write_text(records)
-        done = subprocess.run([weir, "sql", "replay", application, lines], capture_output=True, text=True, timeout=60, check=False)
+        done = subprocess.run([weir, "sql", "replay", "--emit-changes", application, lines], capture_output=True, text=True, timeout=60, check=False)
     if done.returncode != 0:
         raise ValueError(f"exit code {done.returncode}: {done.stderr.strip()}")
     return [json.loads(line) for line in done.stdout.splitlines()]

@@ -63,7 +63,7 @@ class Operators:
         self.path.write_text(TABLE.format("a", clause) + TABLE.format("b", clause) + select)
         lines = [{"at": stamp(e.at), "input": e.input, "data": {**e._asdict(), "t": stamp(e.t)}} for e in events or self.events]
         lines += [{"until": stamp(until)}] if until else []
-        done = subprocess.run([self.weir, "sql", "replay", self.path, "-"], input="".join(json.dumps(line) + "\n" for line in lines),
+        done = subprocess.run([self.weir, "sql", "replay", "--emit-changes", self.path, "-"], input="".join(json.dumps(line) + "\n" for line in lines),
                               capture_output=True, text=True, check=False)
         expect(done.returncode == 0, done.stderr)
         rows = [json.loads(line) for line in done.stdout.splitlines()]

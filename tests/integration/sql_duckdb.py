@@ -226,7 +226,7 @@ class Comparison:
                               "data": "{" + ",".join(f'"{name}":{member(value)}' for name, value in row.items()) + "}"}) for row in self.rows]
         with open(path := os.path.join(self.folder, "app.sql"), "w", encoding="utf-8") as file:
             file.write(f"CREATE INPUT e ({self.columns}) FROM STREAM 'e' FORMAT JSON;\n{sql}")
-        done = subprocess.run([self.weir, "sql", "replay", path, "-"], input="\n".join(lines), capture_output=True, encoding="utf-8",
+        done = subprocess.run([self.weir, "sql", "replay", "--emit-changes", path, "-"], input="\n".join(lines), capture_output=True, encoding="utf-8",
                               timeout=patient(120), check=False)
         expect(done.returncode == 0, f"seed {self.seed}: {done.stderr[:2000]}")
         streams = collections.defaultdict(list)

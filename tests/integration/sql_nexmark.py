@@ -82,7 +82,7 @@ class Nexmark:
     def compare(self, query):
         (self.folder / "app.sql").write_text(INPUTS + query.declarations + query.select)
         table = compact({"table": "labels", "data": LABELS}) * ("labels" in query.declarations)
-        done = subprocess.run([self.weir, "sql", "replay", self.folder / "app.sql", "-"], input=table + self.records,
+        done = subprocess.run([self.weir, "sql", "replay", "--emit-changes", self.folder / "app.sql", "-"], input=table + self.records,
                               capture_output=True, text=True, check=False)
         if query.name == "q6":
             expect("OVER cannot read rows that are updated later" in done.stderr, done.stderr)

@@ -15,7 +15,7 @@ def replay(bin_dir, tmp_path):
         """The first column of each row, or an error's message; of code that is rejected, what is printed."""
         (tmp_path / "sql").write_text(TABLE + sql)
         (tmp_path / "in").write_text("".join(json.dumps({"at": "2026-03-01 10:00:00", "key": "k", "data": one}) + "\n" for one in records))
-        done = subprocess.run(["prlimit", "--cpu=60", f"--data={mib << 20}", f"{bin_dir}/weir", "sql", "replay", "sql", "in"], cwd=tmp_path,
+        done = subprocess.run(["prlimit", "--cpu=60", f"--data={mib << 20}", f"{bin_dir}/weir", "sql", "replay", "--emit-changes", "sql", "in"], cwd=tmp_path,
                               capture_output=True, text=True)
         assert done.returncode >= 0, done.stderr
         rows = [json.loads(line)["row"] for line in done.stdout.splitlines()]

@@ -42,7 +42,8 @@ def replay(bin_dir, tmp_path, sql, records, end=()):
     (tmp_path / "sql").write_text(sql)
     given = [{"at": stamp(START + at), "created": stamp(START + t), "input": name, **HALVES[i % 2], "data": {"n": n, "ts": stamp(START + t)}}
              for i, (at, t, n) in enumerate(records) for name in "fe" if name == "e" or "TABLE f" in sql]
-    done = subprocess.run([f"{bin_dir}/weir", "sql", "replay", tmp_path / "sql", "-"], input=lines([*given, *end]), capture_output=True, text=True)
+    done = subprocess.run([f"{bin_dir}/weir", "sql", "replay", "--emit-changes", tmp_path / "sql", "-"],
+                          input=lines([*given, *end]), capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
     rows = [json.loads(line)["row"] for line in done.stdout.splitlines()]
     return sum(row.get("n", row.get("N")) or 0 for row in rows), [row["ERROR_NAME"] for row in rows if "ERROR_NAME" in row]

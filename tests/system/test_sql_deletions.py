@@ -59,7 +59,7 @@ def replay(bin_dir, tmp_path):
         times = [f"2026-03-01 10:{n // 60:02}:{n % 60:02}.000" for n in range(len(records))]
         lines = json.dumps({"table": "names", "data": "1,10\n2,20\n"}) + "\n" if "JOIN names" in sql else ""
         lines += "".join(json.dumps({"at": at, "input": "t", "key": "k", "data": data}) + "\n" for at, data in zip(times, records, strict=True))
-        done = subprocess.run([f"{bin_dir}/weir", "sql", "replay", tmp_path / "sql", "-"], capture_output=True, text=True, input=lines)
+        done = subprocess.run([f"{bin_dir}/weir", "sql", "replay", "--emit-changes", tmp_path / "sql", "-"], capture_output=True, text=True, input=lines)
         rows = [json.loads(line) for line in done.stdout.splitlines()]
         return [[row["row"] for row in rows if row["rowtime"] == at] for at in times], done.stderr
 
@@ -96,7 +96,8 @@ def test_a_row_whose_computed_key_is_null_is_rejected(bin_dir, tmp_path, key):
         SELECT SUM(v) AS total FROM t""")
     records = [{"mail": "A", "v": 1}, {"v": 10}, {"mail": "b", "v": 100}, {"mail": "a", "__deleted": True}]
     given = "".join(json.dumps({"at": f"2026-03-01 10:00:0{n}.000", "data": {"g": 1, **data}}) + "\n" for n, data in enumerate(records))
-    done = subprocess.run([f"{bin_dir}/weir", "sql", "replay", tmp_path / "sql", "-"], input=given, capture_output=True, text=True, check=True)
+    done = subprocess.run([f"{bin_dir}/weir", "sql", "replay", "--emit-changes", tmp_path / "sql", "-"],
+                          input=given, capture_output=True, text=True, check=True)
     rows = [json.loads(line)["row"] for line in done.stdout.splitlines()]
     assert [row.get("total") for row in rows] == [1, None, 101, 100] and "PRIMARY KEY has no value" in rows[1]["MESSAGE"]
 

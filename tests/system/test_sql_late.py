@@ -47,7 +47,7 @@ def replay(bin_dir, tmp_path):
     def run(select, lines=LINES, clause=""):
         """The rows, and the number of errors."""
         (tmp_path / "sql").write_text(select if select.startswith("CREATE INPUT") else TABLE.format(clause) + select)
-        done = subprocess.run(["prlimit", "--cpu=20", "--data=200000000", f"{bin_dir}/weir", "sql", "replay", "sql", "-"], cwd=tmp_path,
+        done = subprocess.run(["prlimit", "--cpu=20", "--data=200000000", f"{bin_dir}/weir", "sql", "replay", "--emit-changes", "sql", "-"], cwd=tmp_path,
                               input="".join(json.dumps(line) + "\n" for line in lines), capture_output=True, text=True)
         assert done.returncode == 0, done.stderr
         found = [json.loads(line) for line in done.stdout.splitlines()]

@@ -23,7 +23,7 @@ def replay(bin_dir, tmp_path):
     def run(sql, *records):
         """The values of each row, or an error's name; of a text that is refused, the message."""
         (tmp_path / "sql").write_text(sql)
-        done = subprocess.run([f"{bin_dir}/weir", "sql", "replay", tmp_path / "sql", "-"], capture_output=True, text=True,
+        done = subprocess.run([f"{bin_dir}/weir", "sql", "replay", "--emit-changes", tmp_path / "sql", "-"], capture_output=True, text=True,
                               input=lines({"at": "2026-03-01 10:00:00.000", "data": data} for data in records))
         rows = [json.loads(line)["row"] for line in done.stdout.splitlines()]
         return done.stderr if done.returncode else [row.get("ERROR_NAME", tuple(row.values())) for row in rows]

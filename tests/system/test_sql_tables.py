@@ -44,7 +44,7 @@ def replay(bin_dir, tmp_path):
     def run(sql, *lines, options=()):
         """The values of each row, or an error's name; of code that is rejected, what is printed."""
         (tmp_path / "sql").write_text(sql)
-        done = subprocess.run([f"{bin_dir}/weir", "sql", "replay", tmp_path / "sql", "-", *options], capture_output=True, text=True,
+        done = subprocess.run([f"{bin_dir}/weir", "sql", "replay", "--emit-changes", tmp_path / "sql", "-", *options], capture_output=True, text=True,
                               input="".join(json.dumps(line) + "\n" for line in lines))
         rows = [json.loads(line)["row"] for line in done.stdout.splitlines()]
         return done.stderr if done.returncode else [row.get("ERROR_NAME", tuple(row.values())) for row in rows]

@@ -10,6 +10,7 @@
 #include "apps/cli/common/input.h"
 #include "apps/cli/common/print.h"
 #include "apps/cli/sql/sql.h"
+#include "base/clock.h"
 #include "base/text.h"
 
 enum { REPLAY_BYTES = 1 << 20, CODE_BYTES_MAX = SQL_CODE_BYTES_MAX + 1 };
@@ -179,14 +180,33 @@ int sql_read_tables(const struct program *program, const char *path, struct byte
 
 /* ---- check and explain ---- */
 
-static int read_plan(const struct program *program, const char *path, struct plan **out)
+/* Whether the text only asks a question, and is no application. */
+static bool only_selects(struct bytes code)
+{
+    struct arena arena = {0};
+    const struct script *script =
+        sql_parse(code, SQL_RULES_NEWEST, &arena, &(struct sql_errors){0});
+    bool selects = false, writes = false;
+    for (const struct statement *s = script ? script->statements : NULL; s; s = s->next) {
+        selects |= s->kind == STATEMENT_SELECT;
+        writes |= s->kind == STATEMENT_PUMP || s->kind == STATEMENT_OUTPUT ||
+                  (s->kind == STATEMENT_VIEW && s->options);
+    }
+    arena_release(&arena);
+    return selects && !writes;
+}
+
+/* With `ends`, a question gets final rows. */
+static int read_plan(const struct program *program, const char *path, bool ends, struct plan **out)
 {
     AUTO(buf_release) struct buf code = {0};
     int exit_code = sql_read_file(program, path, &code);
     if (exit_code != EXIT_CODE_OK) {
         return exit_code;
     }
-    *out = sql_plan(path, buf_bytes(&code), NULL);
+    const struct plan_given given = {.is_bounded = ends && only_selects(buf_bytes(&code)),
+                                     .now_ms = (int64_t)clock_unix_ms()};
+    *out = sql_plan(path, buf_bytes(&code), &given);
     return *out ? EXIT_CODE_OK : EXIT_CODE_FAILED;
 }
 
@@ -201,7 +221,8 @@ int run_sql_check(struct program *program, const char *const *words)
     AUTO(json_release) struct json json = {0};
     struct json *to = program->json ? &json : NULL;
     struct sql_errors errors = {0};
-    struct plan *plan = plan_new(buf_bytes(&code), NULL, &errors);
+    struct plan *plan =
+        plan_new(buf_bytes(&code), &(struct plan_given){.is_bounded = program->until_now}, &errors);
     if (!plan && !to) {
         return sql_report(words[0], buf_bytes(&code), &errors);
     }
@@ -221,7 +242,7 @@ int run_sql_explain(struct program *program, const char *const *words)
 {
     struct plan *plan = NULL;
     struct buf text = {0};
-    int exit_code = read_plan(program, words[0], &plan);
+    int exit_code = read_plan(program, words[0], program->until_now, &plan);
     if (plan) {
         plan_explain(plan, &text);
         exit_code = program_print_text(program, "plan", buf_bytes(&text));
@@ -284,7 +305,8 @@ int run_sql_replay(struct program *program, const char *const *words)
     struct plan *plan = NULL;
     struct task_limits limits;
     int exit_code = sql_limits(program, &limits);
-    exit_code = exit_code == EXIT_CODE_OK ? read_plan(program, words[0], &plan) : exit_code;
+    const bool ends = args_given(&program->args, "--emit-changes", 0) == NULL;
+    exit_code = exit_code == EXIT_CODE_OK ? read_plan(program, words[0], ends, &plan) : exit_code;
     if (exit_code != EXIT_CODE_OK) {
         return exit_code;
     }

@@ -119,6 +119,18 @@ static void tumble_time(struct op *op, int64_t now)
     }
 }
 
+static void tumble_finish(struct op *op)
+{
+    struct tumble *t = CONTAINER_OF(op, struct tumble, op);
+    struct aggregation *g = &t->aggregation;
+    if (g->terms->count == 0 && !t->edge.is_open) {
+        group_begin(g, 0);
+        group_emit(g, &g->group, op->flow->now);
+        aggregation_flush(g);
+    }
+    tumble_time(op, TIME_NEVER);
+}
+
 /* Several windows may have had rows in the millisecond in which the predecessor's last one opened. */
 static bool was_closed(const struct tumble *t, int64_t time, size_t row)
 {
@@ -330,7 +342,7 @@ struct op *group_new(struct arena *arena, const struct terms *terms,
                                               .rows = tumble_rows,
                                               .time = tumble_time,
                                               .next_time = tumble_next,
-                                              .finish = finish_by_time,
+                                              .finish = tumble_finish,
                                               .reach = tumble_reach,
                                               .first_end = tumble_first_end,
                                               .oldest_start = tumble_start,

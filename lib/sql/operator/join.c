@@ -53,7 +53,8 @@ static void emit_alone(struct join *join, unsigned side, const struct stored_row
     struct pairs *pairs = &join->pairs;
     const struct column *key = &pairs->out->columns[place_of(pairs, side) + COLUMN_KEY];
     bool is_closed = was_closed(join, side, stored->time);
-    int64_t end = stored->time + join->sides[side].extent_ms;
+    int64_t extent = join->sides[side].extent_ms;
+    int64_t end = stored->time + (extent != TIME_NEVER ? extent : 0);
     put_stored(join, side, stored->row);
     put_frame(pairs, is_closed ? time_earlier(end, join->op.predecessor_ms) : end, key->cells[0],
               key->nulls[0]);
@@ -68,7 +69,7 @@ static void emit_alone(struct join *join, unsigned side, const struct stored_row
 
 static void set_timer(struct join *join, unsigned side, int64_t time, int64_t position)
 {
-    if (join->op.gets_stragglers && join->sides[side].keeps) {
+    if (join->op.gets_stragglers && join->op.awaits_partners && join->sides[side].keeps) {
         int64_t end = time + join->sides[side].extent_ms;
         key_encode_integer(map_key(&join->timers), end);
         key_encode_integer(&join->timers.key, side);
@@ -340,10 +341,22 @@ static int64_t join_next(struct op *op)
     return next;
 }
 
+/* Without a time bound, only the end of the input shows that a row has no partner. */
 static void join_finish(struct op *op)
 {
+    struct join *join = CONTAINER_OF(op, struct join, op);
     if (join_next(op) != TIME_NEVER) {
         join_time(op, TIME_NEVER);
+    }
+    for (unsigned side = 0; side < 2; side++) {
+        struct spool *rows = &join->histories[side].rows;
+        bool waits = join->sides[side].keeps && join->sides[side].extent_ms == TIME_NEVER;
+        for (; waits && spool_read(rows, rows->first); spool_drop_found(rows)) {
+            const struct stored_row stored = found_row(&join->histories[side]);
+            if (stored.state == ROW_WAITING) {
+                emit_alone(join, side, &stored);
+            }
+        }
     }
 }
 

@@ -1,10 +1,11 @@
 /* LIMIT: the first rows. */
+#include "base/minmax.h"
 #include "lib/sql/operator/internal.h"
 #include "lib/sql/operator/standard.h"
 
 struct limit {
     struct op op;
-    int64_t left;
+    int64_t skipped, left; /* rows that it is yet to drop, and to emit */
     bool ends_flow;
     struct batch *out;
 };
@@ -13,7 +14,9 @@ static void limit_rows(struct op *op, unsigned side, const struct rows *rows)
 {
     (void)side;
     struct limit *limit = CONTAINER_OF(op, struct limit, op);
-    for (size_t i = 0; i < rows->count && limit->left > 0; i++, limit->left--) {
+    size_t i = min_u64((uint64_t)limit->skipped, rows->count);
+    limit->skipped -= (int64_t)i;
+    for (; i < rows->count && limit->left > 0; i++, limit->left--) {
         batch_copy_row(rows->batch, rows->selection[i], limit->out, limit->out->count++, 0);
     }
     output_flush(op, limit->out);
@@ -32,7 +35,8 @@ static void limit_describe(struct op *op, struct lineage *l)
     lineage_pass(l, 0, limit->out->width);
 }
 
-struct op *limit_new(struct arena *arena, size_t width, int64_t count, bool ends_flow)
+struct op *limit_new(struct arena *arena, size_t width, int64_t offset, int64_t count,
+                     bool ends_flow)
 {
     static const struct operator_kind kind = {.name = "LIMIT",
                                               .rows = limit_rows,
@@ -44,6 +48,6 @@ struct op *limit_new(struct arena *arena, size_t width, int64_t count, bool ends
         return NULL;
     }
     *limit = (struct limit){
-        {.kind = &kind, .is_open_ended = true}, count, ends_flow, batch_new(arena, width)};
+        {.kind = &kind, .is_open_ended = true}, offset, count, ends_flow, batch_new(arena, width)};
     return limit->out ? &limit->op : NULL;
 }

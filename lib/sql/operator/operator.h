@@ -382,7 +382,8 @@ struct terms {
     bool includes_end;
 };
 
-/* GROUP BY. Gives [time, key, terms…, aggregates…]; the time is the end of the window. */
+/* GROUP BY. Gives [time, key, terms…, aggregates…]; the time is the end of the window. If no term
+ * ends windows, the input's end does. Without terms it then gives a row even if it got none. */
 struct op *group_new(struct arena *arena, const struct terms *terms,
                      const struct aggregate *aggregates, size_t count);
 /* WINDOWED BY STAGGER: a window for each key, from its first row on. The same columns. */

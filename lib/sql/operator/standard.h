@@ -40,6 +40,8 @@ bool watermark_add_side(struct arena *arena, struct op *op, const struct waterma
 /* From now on the watermark does not pass `limit` (TIME_NEVER: none), and its delay is `extra_ms` longer.
  * This is not stored. */
 void watermark_hold(struct op *op, int64_t limit, int64_t extra_ms);
+/* Before the first row: it emits nothing until it is finished, so no row is late. */
+void watermark_await_end(struct op *op);
 /* Emits the buffered rows and closes all windows that follow it, but leaves the watermark where it is. */
 void watermark_drain(struct op *op);
 
@@ -149,6 +151,7 @@ struct top_options {
     /* Without: a row is emitted when it enters the top, with the time of the row that caused it. */
     bool shows_rank;  /* and again when its rank changes; else the rank is NULL */
     bool is_updating; /* a later row may replace it */
+    bool keeps_rows;  /* with a window: rows keep their times and partition keys */
     bool is_final;    /* rows come in the order of their ranks: a straggler must displace none */
     struct changes changes;
     const struct table_options *table; /* whose latest rows it emits; NULL: it is another top */
@@ -156,5 +159,6 @@ struct top_options {
 /* The top rows of each key. Emits [the input's columns…, BIGINT rank, is_retraction]. */
 struct op *top_new(struct arena *arena, const struct top_options *options);
 
-/* The first `count` rows. `ends_flow`: after them it sets flow.is_complete. */
-struct op *limit_new(struct arena *arena, size_t width, int64_t count, bool ends_flow);
+/* The first `count` rows after `offset` others. `ends_flow`: after them it sets flow.is_complete. */
+struct op *limit_new(struct arena *arena, size_t width, int64_t offset, int64_t count,
+                     bool ends_flow);

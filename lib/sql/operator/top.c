@@ -35,7 +35,7 @@ static struct encoder *encode_value(struct top *top, struct encoder *out)
     integer_encode(out, (int64_t)top->tie_size);
     for (size_t i = 0; i < o->width; i++) {
         const struct column *column = &top->batch->columns[i];
-        if (i == COLUMN_KEY && (o->key_count > 0 || !o->window)) {
+        if (i == COLUMN_KEY && !o->keeps_rows && (o->key_count > 0 || !o->window)) {
             cell_encode(out, o->types[i], (union cell){.text = partition_key(top)}, false);
         } else {
             cell_encode(out, o->types[i], column->cells[top->row], column->nulls[top->row]);
@@ -59,6 +59,12 @@ static void emit_at(struct top *top, struct bytes value, int64_t rank, bool is_r
     struct column *extra = &out->columns[top->options.width];
     (void)integer_decode(&in);
     (void)integer_decode(&in);
+    if (top->options.keeps_rows) {
+        struct reader row = in;
+        union cell own = {0};
+        (void)cell_decode(&row, top->options.types[COLUMN_TIME], &own);
+        time = own.integer;
+    }
     extra[0].cells[out->count].integer = rank;
     extra[0].nulls[out->count] = rank == 0;
     extra[1].cells[out->count].integer = is_retraction;

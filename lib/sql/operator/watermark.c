@@ -90,7 +90,7 @@ static bool is_running(const struct watermark *w)
     for (const struct source *s = w->sources; s < w->sources + w->count; s++) {
         has_rows |= s->latest != INT64_MIN && !s->side.is_table;
     }
-    return has_rows && w->reorder.watermark != TIME_NEVER - 1;
+    return has_rows && !w->awaits_end && w->reorder.watermark != TIME_NEVER - 1;
 }
 
 /* Of a row that has arrived now, from flow.shard. */
@@ -327,7 +327,7 @@ static void watermark_rows(struct op *op, unsigned side, const struct rows *give
             op->shown = w->count == 1 ? op->shown : NULL; /* it is that of one side only */
             op->flow->fault(op->flow->context, &fault);
         }
-        if (fault.fault == FAULT_NONE || is_straggler) {
+        if ((fault.fault == FAULT_NONE || is_straggler) && !w->awaits_end) {
             note_time(w, source, time);
             release_rows(w, watermark_now(w));
         }
@@ -349,6 +349,11 @@ void watermark_hold(struct op *op, int64_t limit, int64_t extra_ms)
     struct watermark *w = CONTAINER_OF(op, struct watermark, op);
     w->limit = limit;
     w->extra_ms = extra_ms;
+}
+
+void watermark_await_end(struct op *op)
+{
+    CONTAINER_OF(op, struct watermark, op)->awaits_end = true;
 }
 
 void watermark_drain(struct op *op)

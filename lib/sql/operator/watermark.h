@@ -30,6 +30,7 @@ struct watermark {
      * but for other shards and inputs. TIME_NEVER: there was none. They are not saved. */
     int64_t held_from, held_to;
     int64_t limit, extra_ms; /* see watermark_hold() */
+    bool awaits_end;
 };
 
 void watermark_split(struct op *op, struct op *from, const struct split *split);

@@ -1,4 +1,5 @@
 /* Names, literals and conversions. */
+#include "lib/sql/plan/final.h"
 #include "lib/sql/plan/nested.h"
 
 static struct expression *placed(const struct node *node, struct expression *e)
@@ -78,12 +79,6 @@ static struct expression *grouped_name(struct binder *binder, const struct node 
         return expression_column(&binder->planner->plan->arena, type_of(TYPE_TIMESTAMP),
                                  COLUMN_TIME);
     }
-    const struct node *aliased = aliased_node(binder, binder->aliases, node);
-    if (aliased) {
-        struct binder plain = *binder;
-        plain.aliases = NULL;
-        return bind_node(&plain, aliased);
-    }
     if (!name_resolve(binder, node, false)) {
         return NULL;
     }
@@ -109,6 +104,13 @@ static struct expression *bind_name(struct binder *binder, const struct node *no
     struct expression *clock = bind_clock(binder, node);
     if (clock) {
         return clock;
+    }
+    const struct node *aliased =
+        binder->aliases ? aliased_node(binder, binder->aliases, node) : NULL;
+    if (aliased) {
+        struct binder plain = *binder;
+        plain.aliases = NULL;
+        return bind_node(&plain, aliased);
     }
     if (binder->grouping) {
         return grouped_name(binder, node);
@@ -184,8 +186,10 @@ struct expression *bind_node(struct binder *binder, const struct node *node)
             call_allow_null(binder->planner, node,
                             e && (e->line == 0 || expression_converts(e)) ? e : NULL);
             break;
-        case NODE_STAR:
         case NODE_QUERY:
+            e = bind_subquery(binder, node);
+            break;
+        case NODE_STAR:
             plan_error(binder->planner, node->place, NULL, "this is not allowed in an expression");
             break;
         }

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "base/check.h"
+#include "lib/sql/plan/final.h"
 #include "lib/sql/plan/nested.h"
 
 static const struct type quotient = {.kind = TYPE_DOUBLE, .precision = QUOTIENT_DIGITS};
@@ -544,7 +545,11 @@ struct expression *bind_call(struct binder *binder, const struct node *node)
     }
     enum aggregate_kind kind;
     bool is_one, is_aggregate = aggregate_kind_of(node->name, &kind);
-    if (node->over && is_among(node->name, " ROW_NUMBER RANK DENSE_RANK ")) {
+    if (node->over && binder->overs &&
+        (is_aggregate || is_rank_call(node) || is_call(node, "LEAD"))) {
+        return bind_over(binder, node);
+    }
+    if (is_rank_call(node)) {
         return bind_row_number(binder, node);
     }
     if (node->has_filter && (!is_aggregate || kind >= AGGREGATE_NTH)) {

@@ -3,7 +3,7 @@
 
 #include "lib/sql/operator/table.h"
 #include "lib/sql/operator/temporal.h"
-#include "lib/sql/plan/query.h"
+#include "lib/sql/plan/final.h"
 
 /* ---- PRIMARY KEY ---- */
 
@@ -161,7 +161,20 @@ static bool selects_deletions(const struct planner *planner, const struct statem
            names_deletions(reader, names_deletions(planner->outermost, true));
 }
 
-/* Turns the changes into an updating result. */
+static void drop_deleted(struct planner *planner, const struct statement *table,
+                         struct relation *rows)
+{
+    if (rows->retraction && !selects_deletions(planner, table) &&
+        relation_extend(planner, rows, NULL)) {
+        struct place place = table->name_place;
+        const struct node *is_deleted =
+            made_call(planner, place, "IS TRUE", made_deletion(planner, place, rows), NULL);
+        rows->feed->where = bind_node(&(struct binder){.planner = planner, .relation = rows},
+                                      made_call(planner, place, "NOT", is_deleted, NULL));
+    }
+}
+
+/* Turns the changes into an updating result, or into the final rows. */
 static bool keep_latest(struct planner *planner, const struct statement *table,
                         struct relation *rows)
 {
@@ -174,6 +187,16 @@ static bool keep_latest(struct planner *planner, const struct statement *table,
             return false;
         }
         keys[i] = expression_column(arena, column->type, column->index);
+    }
+    if (planner->is_final) {
+        const struct top_options last = {
+            .keys = keys, .key_count = rows->key_count, .limit = 1, .prefers_later = true};
+        if (arena->failed || !relation_rank(planner, rows, last)) {
+            return false;
+        }
+        drop_deleted(planner, table, rows);
+        rows->retraction = 0;
+        return !planner->failed;
     }
     const struct top_options top = {.types = rows->types,
                                     .width = rows->width,
@@ -211,14 +234,7 @@ static bool keep_latest(struct planner *planner, const struct statement *table,
         rows->columns[i].may_change = rows->columns[i].key_part == 0;
     }
     planner->loses_rows = rows->retraction != 0;
-    if (rows->retraction && !selects_deletions(planner, table) &&
-        relation_extend(planner, rows, NULL)) {
-        struct place place = table->name_place;
-        const struct node *is_deleted =
-            made_call(planner, place, "IS TRUE", made_deletion(planner, place, rows), NULL);
-        rows->feed->where = bind_node(&(struct binder){.planner = planner, .relation = rows},
-                                      made_call(planner, place, "NOT", is_deleted, NULL));
-    }
+    drop_deleted(planner, table, rows);
     rows->retraction = top.changes.retracts ? rows->width - 1 : 0;
     rows->is_updating = planner->plan->has_unbounded = true;
     return !planner->failed;

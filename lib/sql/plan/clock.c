@@ -26,6 +26,10 @@ static struct expression *time_now(struct binder *binder, const struct node *nod
 {
     struct planner *planner = binder->planner;
     const struct relation *rows = binder->relation;
+    if (planner->is_final) {
+        return expression_constant(&planner->plan->arena, type_of(TYPE_TIMESTAMP),
+                                   (union cell){.integer = planner->given->now_ms});
+    }
     if (rows->own_time && planner->is_standard && !binder->grouping && !binder->is_probe) {
         const struct node *arrival = arrival_of(planner, node->place, rows);
         if (arrival) {
@@ -66,7 +70,7 @@ bool query_pass_arrival(struct query *query)
 {
     const struct select *select = query->select;
     bool keeps_rows = !query->binder.grouping && !select->distinct && !query->rows.is_updating &&
-                      !query->retraction;
+                      !query->retraction && !query->planner->is_final;
     const struct node *arrival = keeps_rows && !query->target && query->planner->demand.reader
                                      ? arrival_of(query->planner, select->place, &query->rows)
                                      : NULL;

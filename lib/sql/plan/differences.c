@@ -19,7 +19,8 @@ void plan_note_difference(struct planner *planner, struct place place, enum diff
     const struct sql_errors *told = &planner->plan->warnings;
     const struct script *script = planner->script;
     unsigned file = script->is_ksqldb ? KSQLDB_FILE : script->is_flink ? FLINK_FILE : PLAIN_FILE;
-    bool is_due = follows_flink(planner) && (differences[which].files & file) != 0;
+    bool is_due = follows_flink(planner) && (differences[which].files & file) != 0 &&
+                  !(planner->has_no_late_rows && which == DIFFERENCE_LATE_GROUP);
     if (is_due && (differences[which].files & REFUSED) && is_new_text(planner)) {
         plan_error(planner, place, differences[which].remedy, "%s", differences[which].text);
         return;

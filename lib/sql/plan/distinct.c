@@ -58,11 +58,11 @@ bool query_distinct(struct query *query, const struct rising *rising, struct rel
     window->probes = plan_take(planner, GROUP_KEYS_MAX * sizeof(struct expression *));
     window->kinds = plan_take(planner, GROUP_KEYS_MAX * sizeof(enum term));
     struct distinct_options options = {.window = window, .columns = columns, .types = out->types};
-    bool has_window = !selects_event_time(query, rising, out);
+    bool has_window = !planner->is_final && !selects_event_time(query, rising, out);
     for (size_t i = 0; i < query->result_count && !planner->failed; i++) {
         const struct target *target = query->target;
         size_t place = COLUMN_FIRST + (target && target->places ? target->places[i] : i);
-        if (rising[i].kind != TERM_KEY) {
+        if (rising[i].kind != TERM_KEY && !planner->is_final) {
             note_time_use(&query->binder, query->results[i].node);
         }
         if (rising[i].is_time && !planner->is_standard) {

@@ -2,8 +2,8 @@
 #include <stdio.h>
 
 #include "lib/sql/plan/differences.h"
+#include "lib/sql/plan/final.h"
 #include "lib/sql/plan/nested.h"
-#include "lib/sql/plan/query.h"
 
 bool has_aggregate(const struct node *node)
 {
@@ -101,13 +101,15 @@ bool query_bind_terms(struct query *query)
         return false;
     }
     struct binder binder = query->binder;
-    binder.in_term = true;
+    bool is_whole = planner->is_final && !has_window &&
+                    (!relation_is_ordered(&query->rows) || query->rows.is_join);
+    binder.in_term = !is_whole;
     size_t timed = 0, bare = 0;
     for (size_t i = 0; i < count; i++) {
         const struct node *node = query_grouped_node(query, nodes->list[i]);
         query->grouping.nodes.list[i] = (struct node *)(uintptr_t)node;
         bool is_step = query->window && query->window->kind == WINDOW_TUMBLE && i == count - 1;
-        terms->kinds[i] = has_window && !is_step ? TERM_KEY : term_of(&binder, node);
+        terms->kinds[i] = is_whole || (has_window && !is_step) ? TERM_KEY : term_of(&binder, node);
         terms->list[i] = nested_key(binder.planner, bind_node(&binder, node));
         terms->probes[i] =
             terms->kinds[i] == TERM_TIMED ? bind_node(&binder, node) : terms->list[i];
@@ -124,7 +126,9 @@ bool query_bind_terms(struct query *query)
     }
     terms->count = count;
     terms->keeps_time = timed == 1 && bare == 1;
-    return has_window || timed > 0 || take_inner_terms(query) > 0 || without_window(query);
+    query->is_whole = planner->is_final && !has_window && timed == 0;
+    return has_window || timed > 0 || query->is_whole || take_inner_terms(query) > 0 ||
+           without_window(query);
 }
 
 static struct op *running_totals(struct query *query)

@@ -168,7 +168,8 @@ static bool read_sorted(struct planner *planner, struct input_rows *input, struc
         !plan_add(planner, input->sorted = stream_op_new(&plan->arena, SIZE_MAX), true)) {
         return false;
     }
-    if (input->event_time.is_option) {
+    planner->awaits_end |= planner->has_no_late_rows;
+    if (input->event_time.is_option && !planner->has_no_late_rows) {
         require_grace(planner, &input->event_time);
     }
     column_note_read(planner, &input->rows.columns[input->time_column]);
@@ -292,7 +293,9 @@ static struct type *stored_types(struct planner *planner, const struct relation 
 
 int64_t ahead_limit(const struct planner *planner, const struct event_time *clause)
 {
-    return clause->has_future || !is_new_text(planner) ? clause->future_ms : CLOCK_SKEW_MS;
+    return clause->has_future || !is_new_text(planner) ? clause->future_ms
+           : planner->awaits_end                       ? 0
+                                                       : CLOCK_SKEW_MS;
 }
 
 static bool add_side(struct planner *planner, size_t index, unsigned number, bool is_table)
@@ -363,6 +366,9 @@ static void mark_follows_holder(struct op *op, void *context)
 void connect_watermark(struct planner *planner)
 {
     unsigned count = 0;
+    if (planner->awaits_end) {
+        watermark_await_end(planner->watermark);
+    }
     for (size_t i = 0; i < planner->plan->input_count; i++) {
         bool is_table = await_table(planner, i);
         if (planner->inputs[i].sorted) {
@@ -377,12 +383,15 @@ void connect_watermark(struct planner *planner)
         }
     }
     for (size_t i = 0; i < planner->plan->input_count && planner->plan->rules >= SQL_RULES_2; i++) {
-        if (planner->inputs[i].sorted) {
+        if (planner->inputs[i].sorted && !planner->awaits_end) {
             admit_stragglers(planner->inputs[i].sorted, planner->watermark);
         }
         if (planner->inputs[i].event_time.time && !planner->failed) {
             connect_clocks(planner->inputs[i].rows.feed, planner->plan);
         }
-        planner->failed |= planner->inputs[i].event_time.time && !require_time(planner, i);
+        planner->failed |=
+            planner->inputs[i].event_time.time &&
+            (planner->has_late_rows || !planner->given || !planner->given->is_bounded) &&
+            !require_time(planner, i);
     }
 }

@@ -168,10 +168,14 @@ struct planner {
     bool has_zones;            /* some function so far has a time zone */
     bool has_local_event_time; /* some event time may be a local time */
     const struct select
-        *only_result; /* nothing else leaves the application; NULL: something does */
+        *only_result;   /* nothing else leaves the application; NULL: something does */
+    bool awaits_end;    /* the watermark does, for some statement with `has_no_late_rows` */
+    bool has_late_rows; /* some statement lacks that */
     bool has_unix_seconds, has_unix_ms; /* some UNIX_TIMESTAMP has this unit */
                                         /* Of the statement that is being planned: */
     bool is_standard;
+    bool has_no_late_rows; /* its input ends, and it does not ask for a stream */
+    bool is_final;         /* nor does its output need changes: see final.h */
     bool is_trial;         /* its operators will be discarded, and must not subscribe to streams */
     bool is_checking;      /* what is bound will not run, so it reads no column of an input */
     bool needs_event_time; /* what a trial finds out */
@@ -183,6 +187,7 @@ struct planner {
     unsigned view_depth, source_depth;
     struct demand demand;
     enum table_use table_use;
+    const struct planned_subquery *subqueries; /* of the SELECT that is being planned */
 
     bool whole_rows[SQL_SHAPES_MAX]; /* of one field, that UNNEST has given whole: old rules */
 };
@@ -198,6 +203,7 @@ struct binder {
     const struct relation *relation;
     struct grouping *grouping; /* NULL: rows are not grouped */
     struct sliding *sliding;   /* NULL: no OVER here */
+    struct overs *overs;       /* takes the place of `sliding`: see final.h */
     struct parameter *parameters;
     bool in_term;               /* s.ROWTIME is the time of the row, whichever side s is */
     const struct item *aliases; /* that names stand for which no column has; NULL: none */
@@ -355,6 +361,15 @@ bool aggregate_kind_of(struct bytes name, enum aggregate_kind *out);
 /* `window`, or the one of the WINDOW clause that it refers to. NULL: an error was added. */
 const struct window *window_named(struct planner *planner, const struct window *clause,
                                   const struct window *window);
+/* `binder` sees the rows that are aggregated. False: an error was added. */
+bool aggregate_describe(struct binder *binder, const struct node *node, struct aggregate *out);
+/* Reads its result from the column `index`, perhaps through a conversion. */
+struct expression *aggregate_column(struct binder *binder, const struct aggregate *aggregate,
+                                    size_t index);
+/* The rows that the aggregate needs of the window. NULL: an error was added. */
+const struct window *aggregate_frame(struct planner *planner, const struct node *call,
+                                     const struct aggregate *aggregate,
+                                     const struct window *window);
 /* The column that the aggregate will have behind GROUP BY, or behind the sliding windows. */
 struct expression *bind_aggregate(struct binder *binder, const struct node *node);
 struct expression *bind_sliding(struct binder *binder, const struct node *node);
@@ -388,6 +403,12 @@ struct bounds {
 /* Narrows `bounds` by comparisons of ROWTIMEs, which must all hold. `condition` may be NULL. */
 void bounds_take(struct bounds *bounds, struct planner *planner, const struct relation *left,
                  const struct relation *right, const struct node *condition);
+
+/* For two values whose equality is found as that of keys. False: they have no common type. */
+bool keys_align(struct planner *planner, struct expression **a, struct expression **b,
+                struct type *out_common);
+bool keys_convert(struct planner *planner, struct expression **a, struct expression **b,
+                  struct type common);
 
 /* Describes the rows of the join. */
 bool join_columns(struct planner *planner, const struct source *source, const struct relation *left,
@@ -456,6 +477,8 @@ bool plan_query(struct planner *planner, const struct select *select, const stru
                 struct relation *out);
 bool plan_source(struct planner *planner, const struct source *source, const struct select *select,
                  struct relation *out);
+/* For one more level of source_depth. False: an error was added. */
+bool plan_has_depth(struct planner *planner, struct place place);
 bool plan_table_function(struct planner *planner, const struct node *call, struct relation *out);
 
 bool plan_join(struct planner *planner, const struct source *source, const struct select *select,
@@ -532,7 +555,7 @@ bool relation_connect(struct planner *planner, const struct relation *relation, 
                       unsigned side);
 static inline int64_t plan_ttl(const struct planner *planner, const struct source *source)
 {
-    return source->has_ttl ? source->ttl_ms : planner->ttl_ms;
+    return planner->is_final ? 0 : source->has_ttl ? source->ttl_ms : planner->ttl_ms;
 }
 /* Gives the state of the side's rows, which come from `source`, its TTL. */
 void plan_set_ttl(struct planner *planner, struct op *op, unsigned side,

@@ -1,5 +1,5 @@
 /* Joins of two streams, and of a stream with a reference table. */
-#include "lib/sql/plan/internal.h"
+#include "lib/sql/plan/final.h"
 #include "lib/sql/plan/nested.h"
 
 /* Longer than all times are apart, yet small enough to be added up. */
@@ -13,6 +13,7 @@ struct joining {
     struct join_side *sides;
     struct expression **keys[2];
     size_t key_count;
+    bool is_unordered; /* of a final query: it takes rows in any order, and emits them in none */
 };
 
 bool join_columns(struct planner *planner, const struct source *source, const struct relation *left,
@@ -53,6 +54,31 @@ bool join_columns(struct planner *planner, const struct source *source, const st
     return true;
 }
 
+bool keys_align(struct planner *planner, struct expression **a, struct expression **b,
+                struct type *out_common)
+{
+    if (!align_text_with_number(planner, a, b) || !nested_align(planner, a, b) ||
+        !plan_common(planner, (*a)->type, (*b)->type, out_common)) {
+        return false;
+    }
+    if (out_common->kind == TYPE_DECIMAL && out_common->precision == DECIMAL_DIGITS_MAX) {
+        /* It may not hold both sides. The condition tells fractions apart that become equal. */
+        *out_common = type_of(TYPE_NUMBER);
+    }
+    return true;
+}
+
+bool keys_convert(struct planner *planner, struct expression **a, struct expression **b,
+                  struct type common)
+{
+    if (type_is_quotient(common)) {
+        *a = quotient_key(planner, *a);
+        *b = quotient_key(planner, *b);
+    }
+    return *a && *b && (*a = plan_convert(planner, *a, common)) != NULL &&
+           (*b = plan_convert(planner, *b, common)) != NULL;
+}
+
 /* a = b, with one side from the left and one from the right, finds partners by a table. */
 static void take_key(struct joining *join, const struct node *node, bool only_names)
 {
@@ -77,24 +103,14 @@ static void take_key(struct joining *join, const struct node *node, bool only_na
         struct type common;
         union cell constant;
         bool is_key = b && !constant_of(a, &constant) && !constant_of(b, &constant) &&
-                      align_text_with_number(join->planner, &a, &b) &&
-                      nested_align(join->planner, &a, &b) &&
-                      plan_common(join->planner, a->type, b->type, &common);
-        if (is_key && common.kind == TYPE_DECIMAL && common.precision == DECIMAL_DIGITS_MAX) {
-            /* It may not hold both sides. The condition tells fractions apart that become equal. */
-            common = type_of(TYPE_NUMBER);
-        }
+                      keys_align(join->planner, &a, &b, &common);
         if (is_key && join->right.table && !a->run && !b->run && b->index >= COLUMN_FIRST) {
             plan_table_note_key(join->planner->plan, join->right.table, b->index - COLUMN_FIRST,
                                 a->type);
         }
-        if (is_key && type_is_quotient(common)) {
-            a = quotient_key(join->planner, a);
-            b = quotient_key(join->planner, b);
-        }
-        if (is_key && a && b) {
-            join->keys[0][join->key_count] = plan_convert(join->planner, a, common);
-            join->keys[1][join->key_count++] = plan_convert(join->planner, b, common);
+        if (is_key && keys_convert(join->planner, &a, &b, common)) {
+            join->keys[0][join->key_count] = a;
+            join->keys[1][join->key_count++] = b;
             return;
         }
     }
@@ -127,11 +143,12 @@ static void standard_windows(struct joining *join, const struct bounds *bounds)
                                                     : TIME_NEVER;
     }
     for (int i = 0; i < 2; i++) {
-        if (sides[i]->extent_ms == TIME_NEVER && source->join != JOIN_INNER) {
+        bool is_streaming = !join->planner->is_final;
+        if (is_streaming && sides[i]->extent_ms == TIME_NEVER && source->join != JOIN_INNER) {
             plan_error(
                 join->planner, source->place, hint,
                 "an outer join of streams needs time bounds, to know when a row has no match");
-        } else if (is_endless(join, i) && source->join == JOIN_INNER &&
+        } else if (is_streaming && is_endless(join, i) && source->join == JOIN_INNER &&
                    plan_ttl(join->planner, i == 0 ? source->left : source->right) == 0) {
             plan_warn(join->planner->plan, source->place, hint,
                       "this join keeps rows for ever, so its state grows with its input");
@@ -197,14 +214,37 @@ static void chain_windows(struct joining *join, struct bounds *bounds)
     }
 }
 
+/* Where the input ends, a join may keep all rows. Time bounds then only save work, if rows come in order. */
+static void settle_final_bounds(struct joining *join, struct bounds *bounds, bool needed_event_time)
+{
+    const struct source *source = join->source;
+    bool is_ordered = relation_is_ordered(&join->left) && relation_is_ordered(&join->right);
+    bool has_one_order = is_ordered && join->left.clock == join->right.clock;
+    if (source->within_ms > 0 || source->left->over || source->right->over) {
+        if (!is_ordered) {
+            plan_error(join->planner, source->place,
+                       "compare the times in ON: b.t BETWEEN a.t AND a.t + INTERVAL '1' HOUR",
+                       "a join with WITHIN or OVER needs rows in the order of time");
+        }
+    } else if (!has_one_order || !bounds->is_known[0] || !bounds->is_known[1]) {
+        *bounds = (struct bounds){0};
+        join->planner->needs_event_time = needed_event_time;
+        join->is_unordered = !has_one_order || source->join != JOIN_INNER;
+    }
+}
+
 /* A side without OVER gets the window that the conditions on ROWTIME need. */
 static void find_windows(struct joining *join)
 {
     struct relation *sides[] = {&join->left, &join->right};
     bool has_over[] = {join->source->left->over != NULL, join->source->right->over != NULL};
     struct bounds bounds = {0};
+    const bool needed_event_time = join->planner->needs_event_time;
     bounds_take(&bounds, join->planner, sides[0], sides[1], join->source->on);
     bounds_take(&bounds, join->planner, sides[0], sides[1], join->where);
+    if (join->planner->is_final) {
+        settle_final_bounds(join, &bounds, needed_event_time);
+    }
     if ((join->planner->is_standard || join->source->within_ms > 0) && !has_over[0] &&
         !has_over[1]) {
         join->left.parts = NULL;
@@ -272,7 +312,8 @@ static struct op *join_streams(struct joining *join, struct expression *on)
     find_windows(join);
     if (join->where && join->source->join == JOIN_INNER) { /* FROM a, b WHERE a.id = b.id */
         take_key(join, join->where, true);
-        if (join->planner->is_standard && join->left.clock == join->right.clock) {
+        if (join->planner->is_standard &&
+            (join->is_unordered || join->left.clock == join->right.clock)) {
             filter_early(join->planner, &join->left, join->where);
             filter_early(join->planner, &join->right, join->where);
         }
@@ -295,7 +336,7 @@ static struct op *join_streams(struct joining *join, struct expression *on)
         }
     }
     widen_offsets(join);
-    join->planner->plan->needs_order = true;
+    join->planner->plan->needs_order |= !join->is_unordered;
     return join_new(&join->planner->plan->arena, sides, join->key_count, on);
 }
 
@@ -337,7 +378,7 @@ static bool connect_sides(struct joining *join)
         return plan_add(planner, first, out->own_time) &&
                relation_connect(planner, &join->left, first, 0);
     }
-    if (join->left.clock != join->right.clock) {
+    if (join->left.clock != join->right.clock && !join->is_unordered) {
         out->clock = first = align_new(&planner->plan->arena, join->sides);
         if (!plan_add(planner, first, true)) {
             return false;
@@ -352,7 +393,23 @@ static bool connect_sides(struct joining *join)
     }
     plan_set_ttl(planner, out->feed, 0, join->source->left);
     plan_set_ttl(planner, out->feed, 1, join->source->right);
-    return is_connected;
+    return is_connected && (!join->is_unordered || relation_lose_order(planner, out));
+}
+
+/* A table with a key is read from its start, as for a join with a table that changes. */
+static bool plan_right_side(struct joining *join, const struct select *select)
+{
+    struct planner *planner = join->planner;
+    const struct source *source = join->source;
+    const enum table_use outer = planner->table_use;
+    if (planner->is_final && !source->right->query &&
+        keyed_table_find(planner, source->right->name)) {
+        planner->table_use = TABLE_RESULT;
+    }
+    bool is_good = plan_source(planner, source->right, select, &join->right);
+    planner->table_use = outer;
+    return is_good && (source->join == JOIN_INNER || source->join == JOIN_LEFT ||
+                       relation_scan(planner, &join->right));
 }
 
 bool plan_join(struct planner *planner, const struct source *source, const struct select *select,
@@ -365,13 +422,14 @@ bool plan_join(struct planner *planner, const struct source *source, const struc
     *join =
         (struct joining){.planner = planner, .source = source, .where = select->where, .out = out};
     *out = (struct relation){.stream = SIZE_MAX, .is_join = true};
-    if (!plan_source(planner, source->left, select, &join->left)) {
+    if (!plan_source(planner, source->left, select, &join->left) ||
+        !relation_scan(planner, &join->left)) {
         return false;
     }
     if (source_is_changing(planner, source->right, select)) {
         return plan_table_join(planner, source, select, &join->left, out);
     }
-    if (!plan_source(planner, source->right, select, &join->right) ||
+    if (!plan_right_side(join, select) ||
         !join_columns(planner, source, &join->left, &join->right, out)) {
         return false;
     }

@@ -410,5 +410,5 @@ bool node_same(const struct binder *binder, const struct node *a, const struct n
             return false;
         }
     }
-    return a->kind != NODE_QUERY;
+    return a->query == b->query;
 }

@@ -457,7 +457,11 @@ static void find_state(struct planner *planner)
     for (size_t i = 0; i < plan->operator_count; i++) {
         operator_find_state(plan->operators[i]);
     }
-    if (plan->has_unbounded && !plan->has_ttl && planner->script->ttl_place.line > 0) {
+    if (planner->is_final && !plan->has_ttl && planner->script->ttl_place.line > 0) {
+        plan_warn(plan, planner->script->ttl_place,
+                  "for the rows of an application, add EMIT CHANGES",
+                  "no state expires in a query with final rows");
+    } else if (plan->has_unbounded && !plan->has_ttl && planner->script->ttl_place.line > 0) {
         plan_warn(plan, planner->script->ttl_place,
                   "SET applies to the statements after it, and STATE_TTL to its own SELECT",
                   "no state expires");
@@ -520,6 +524,7 @@ struct plan *plan_try(struct plan_attempt *attempt, struct bytes code,
     plan->select = SIZE_MAX;
     plan->keeps_standard = given && given->keeps_standard;
     plan->is_old_text = given && given->is_old_text;
+    plan->flow.now = given && given->is_bounded ? given->now_ms : 0; /* if no record comes */
     plan->flow.clock_resets = given ? given->clock_resets : 0;
     plan->streams = plan_take(&planner, PLAN_STREAMS_MAX * sizeof(struct plan_stream));
     plan->inputs = plan_take(&planner, PLAN_INPUTS_MAX * sizeof(struct plan_input));

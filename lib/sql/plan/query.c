@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "lib/sql/plan/call.h"
-#include "lib/sql/plan/query.h"
+#include "lib/sql/plan/final.h"
 
 /* ---- the list of a SELECT ---- */
 
@@ -253,7 +253,8 @@ static bool plan_sliding(struct query *query)
 
 static bool groups_rows(const struct planner *planner, const struct select *select)
 {
-    bool groups = select->group.count > 0 || select->stagger || select->window;
+    bool groups = select->group.count > 0 || select->stagger || select->window ||
+                  (planner->is_final && select->having);
     for (const struct item *item = select->items; item && planner->is_standard; item = item->next) {
         groups |= has_aggregate(item->value);
     }
@@ -309,12 +310,17 @@ static bool bind_clauses(struct query *query)
                              .named = select->windows};
         query->binder.sliding = &query->sliding;
     }
-    if (planner->failed || !take_items(query) || !check_count(query) || !bind_results(query)) {
+    if (planner->failed || (planner->is_final && !query_choose_overs(query)) ||
+        !take_items(query) || !check_count(query) || !bind_results(query)) {
         return false;
     }
+    struct binder binder = query->binder;
+    binder.aliases = select->items;
+    if (select->qualify) {
+        query->qualify = bind_boolean(&binder, select->qualify, "QUALIFY");
+    }
+    binder.overs = NULL;
     if (select->having) {
-        struct binder binder = query->binder;
-        binder.aliases = select->items;
         query->having = bind_boolean(&binder, select->having, "HAVING");
     }
     return !planner->failed && query_bind_order(query) &&
@@ -325,7 +331,7 @@ static bool bind_clauses(struct query *query)
 static void warn_of_clocks(const struct query *query)
 {
     const struct op *clock = query->rows.clock;
-    if (clock && clock->kind->takes_any_order) {
+    if (clock && clock->kind->takes_any_order && !query->planner->is_final) {
         plan_warn(
             query->planner->plan, query->select->from->place,
             "merge the streams first, and then set event time: ORDER BY t WITHIN …",
@@ -382,13 +388,15 @@ static bool plan_limit(struct query *query, bool ends_flow, struct relation *out
                    "without a window, no result is final");
         return false;
     }
-    if (!select->has_limit) {
+    if (!select->has_limit && select->offset == 0) {
         return true;
     }
-    if ((out->retraction &&
+    int64_t count = select->has_limit ? select->limit : INT64_MAX;
+    if (((out->retraction || planner->is_final) &&
          !relation_require_appends(planner, out, select->place, "an inner LIMIT")) ||
-        !relation_pipe(planner, out,
-                       limit_new(&planner->plan->arena, out->width, select->limit, ends_flow))) {
+        !relation_pipe(
+            planner, out,
+            limit_new(&planner->plan->arena, out->width, select->offset, count, ends_flow))) {
         return false;
     }
     out->feed->filter.text = select->limit;
@@ -410,6 +418,9 @@ bool plan_query_over(struct planner *planner, const struct select *select,
                             .rows = *rows,
                             .retraction = rows->retraction};
     *out = (struct relation){.stream = SIZE_MAX};
+    if (!relation_scan(planner, &query->rows)) {
+        return false;
+    }
     if (query->rows.table) {
         plan_error(planner, select->from->place, "stream JOIN table ON …",
                    "a reference table can only be joined to a stream");
@@ -428,18 +439,37 @@ bool plan_query_over(struct planner *planner, const struct select *select,
            plan_limit(query, select == planner->only_result && !select->union_all, out);
 }
 
-bool plan_one_query(struct planner *planner, const struct select *select,
-                    const struct target *target, struct relation *out)
+static bool plan_from_source(struct planner *planner, const struct select *select,
+                             const struct target *target, struct relation *out)
 {
-    bool is_top, is_good = plan_top(planner, select, target, out, &is_top);
-    if (is_top) {
-        return is_good;
-    }
     const struct demand outer = planner->demand;
     struct relation rows;
     planner->demand = (struct demand){
         .reader = select, .retractions = outer.retractions || groups_rows(planner, select)};
-    is_good = plan_source(planner, select->from, select, &rows);
+    bool is_good = plan_source(planner, select->from, select, &rows);
     planner->demand = outer;
-    return is_good && plan_query_over(planner, select, &rows, target, out);
+    if (is_good && select->subqueries.count > 0 && !select->has_subquery_in_from) {
+        is_good = relation_await_subqueries(planner, &rows, select->where);
+    }
+    if (is_good && select->set) {
+        select = select_of_set(planner, select, &rows);
+    }
+    return is_good && select && plan_query_over(planner, select, &rows, target, out);
+}
+
+bool plan_one_query(struct planner *planner, const struct select *select,
+                    const struct target *target, struct relation *out)
+{
+    if (!select_check_streaming(planner, select)) {
+        return false;
+    }
+    bool is_top = false;
+    bool is_good = !planner->is_final && plan_top(planner, select, target, out, &is_top);
+    if (is_top) {
+        return is_good;
+    }
+    const struct planned_subquery *outer = planner->subqueries;
+    is_good = plan_subqueries(planner, select) && plan_from_source(planner, select, target, out);
+    planner->subqueries = outer;
+    return is_good;
 }

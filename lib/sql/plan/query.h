@@ -16,11 +16,12 @@ struct query {
     struct planner *planner;
     const struct select *select;
     const struct target *target;
-    struct relation rows; /* of FROM */
+    struct relation rows;       /* of FROM */
+    struct relation with_overs; /* what the projection reads, if there is binder.overs */
     struct binder binder;
     struct grouping grouping;
     struct sliding sliding;
-    struct expression *where, *having;
+    struct expression *where, *having, *qualify;
     struct expression *key;     /* of PARTITION BY; NULL: there is none */
     struct expression *arrival; /* the last column, CLOCK_COLUMN; NULL: there is none */
     struct result *results;
@@ -35,6 +36,7 @@ struct query {
     struct op *last;    /* behind the projection */
     const struct time_window *window; /* that groups the rows, in terms of ROWTIME; NULL: none */
     bool is_running;                  /* it groups without a window */
+    bool is_whole;                    /* or, if it is final, until the input ends */
     size_t retraction; /* as relation.retraction, of the rows that the projection gets */
 };
 
@@ -51,6 +53,9 @@ bool query_bind_order(struct query *query);
 /* Sets `arrival`, if an outer SELECT may need it. False: an error was added. */
 bool query_pass_arrival(struct query *query);
 void query_name_arrival(const struct query *query, struct relation *result);
+
+/* Of the rows that grouping or sliding windows give. NULL: out of memory. */
+struct type *query_types_behind(struct query *query, size_t *out_width);
 
 /* The projection and what comes behind it; `out` gets the names of the columns. */
 bool query_result(struct query *query, struct relation *out);
@@ -85,6 +90,13 @@ bool plan_query_over(struct planner *planner, const struct select *select,
 /* The top rows of each key. *out_is_one false: the SELECT filters by no rank. */
 bool plan_top(struct planner *planner, const struct select *select, const struct target *target,
               struct relation *out, bool *out_is_one);
+
+bool is_rank_call(const struct node *node);
+enum ranking ranking_of(const struct node *call);
+/* The highest value of this rank that the SELECT or its reader lets pass; INT64_MAX: any. */
+int64_t rank_limit(struct planner *planner, const struct select *select, const struct node *call);
+/* What a term of OVER stands for: the alias of an aggregate for that. */
+const struct node *rank_term(const struct item *items, const struct node *term);
 
 /* Finds the key of the result, if it has one. */
 void query_pass_key(const struct query *query, struct relation *out);

@@ -1,6 +1,6 @@
 /* What a SELECT gives: computed columns, in their order. */
+#include "lib/sql/plan/final.h"
 #include "lib/sql/plan/nested.h"
-#include "lib/sql/plan/query.h"
 
 /* The partition key of results: what the rows are grouped or partitioned by, else that of the record. */
 static struct expression *key_of(struct query *query)
@@ -142,7 +142,8 @@ static bool first_term(struct query *query, const struct node *node, struct expr
                                  query->is_running || query->rows.is_updating)) {
         plan_error(
             planner, query->select->order->value->place,
-            "for the top rows, select ROW_NUMBER() OVER ([PARTITION BY window_end] ORDER BY x DESC) AS rank, and end with QUALIFY rank <= 10",
+            ASK_HISTORY
+            "select ROW_NUMBER() OVER ([PARTITION BY window_end] ORDER BY x DESC) AS rank, and end with QUALIFY rank <= 10",
             "a stream has no end, so ORDER BY must begin with a time attribute or a window, ascending");
         return false;
     }
@@ -203,6 +204,8 @@ static bool check_within(struct query *query)
 bool query_bind_order(struct query *query)
 {
     size_t count = 0;
+    struct binder binder = query->binder;
+    binder.aliases = query_sorts_all(query) ? query->select->items : NULL;
     if (query->time && query->select->within_ms == 0 &&
         (query->binder.grouping || !is_rowtime(&query->binder, query->time))) {
         query->time_value =
@@ -217,8 +220,10 @@ bool query_bind_order(struct query *query)
                        GROUP_KEYS_MAX);
             return false;
         }
-        query->order_nodes[count] = query_ordered_node(query, order->value);
-        query->order_values[count] = bind_node(&query->binder, query->order_nodes[count]);
+        query->order_nodes[count] = query_sorts_all(query)
+                                        ? final_ordered_node(query, order)
+                                        : query_ordered_node(query, order->value);
+        query->order_values[count] = bind_node(&binder, query->order_nodes[count]);
         if (!query->order_values[count] ||
             !nested_check_sortable(query->planner, order->value->place,
                                    query->order_values[count]->type)) {
@@ -326,8 +331,7 @@ static struct expression *null_of(struct planner *planner, struct type type)
         arena, expression_constant(arena, type_of(TYPE_NULL), (union cell){0}), type);
 }
 
-/* Of the rows that grouping or sliding windows give. */
-static const struct type *types_behind(struct query *query, size_t *out_width)
+struct type *query_types_behind(struct query *query, size_t *out_width)
 {
     const struct grouping *g = &query->grouping;
     bool is_grouped = query->binder.grouping != NULL;
@@ -358,8 +362,8 @@ static bool await_peers(struct query *query)
     if (i == s->count) {
         return true;
     }
-    const struct peers_options options = {types_behind(query, &width), query->rows.width, s->count,
-                                          s->windows, s->aggregates};
+    const struct peers_options options = {query_types_behind(query, &width), query->rows.width,
+                                          s->count, s->windows, s->aggregates};
     struct op *op = options.types ? peers_new(&query->planner->plan->arena, &options) : NULL;
     if (!op || !plan_add(query->planner, op, query->rows.own_time)) {
         return false;
@@ -420,11 +424,15 @@ static bool project(struct query *query, struct expression **columns, size_t cou
     op->where = query->having ? query->having : query->where;
     op->next = next;
     query->last = next ? query->last : op;
+    if (query->binder.overs) {
+        op->where = query->qualify;
+        return relation_connect(planner, &query->with_overs, op, 0);
+    }
     if (!query->grouped) {
         return relation_connect(planner, &query->rows, op, 0);
     }
     (query->peers ? query->peers : query->grouped)->next = op;
-    op->types = types_behind(query, &op->width);
+    op->types = query_types_behind(query, &op->width);
     op->shown = NULL;
     op->retraction = query->retraction;
     return op->types != NULL;
@@ -478,7 +486,15 @@ static bool result_rows(struct query *query, struct relation *out)
         return false;
     }
     size_t place = planner->plan->operator_count++; /* it comes before what sorts its rows */
-    if (query->select->order && !plan_order(query, columns, types, width, &terms)) {
+    for (const struct order *order = query->select->order; order && query_sorts_all(query);
+         order = order->next) {
+        columns[width] = query->order_values[terms++];
+        types[width] = columns[width]->type;
+        width++;
+    }
+    terms = 0;
+    if (query->select->order && !query_sorts_all(query) &&
+        !plan_order(query, columns, types, width, &terms)) {
         return false;
     }
     if (!project(query, columns, width + terms, retimed, place, query->last)) {
@@ -496,8 +512,8 @@ static bool result_rows(struct query *query, struct relation *out)
     out->is_updating = query->is_running || query->rows.is_updating;
     out->retraction = query->retraction ? width - 1 : 0;
     /* so that an error has the time at which its record arrived */
-    planner->plan->needs_order |= out->own_time;
-    return true;
+    planner->plan->needs_order |= out->own_time && (retimed || !planner->is_final);
+    return !(query->is_whole || query->binder.overs) || relation_lose_order(planner, out);
 }
 
 /* How each column rises with the time of the result's rows; NULL: out of memory. */
@@ -531,7 +547,8 @@ static struct rising *find_rising(struct query *query)
 /* What the SELECT is called from outside. */
 bool query_result(struct query *query, struct relation *out)
 {
-    if (!await_peers(query) || !query_pass_arrival(query) || !result_rows(query, out)) {
+    if (!await_peers(query) || (query->binder.overs && !query_compute_overs(query)) ||
+        !query_pass_arrival(query) || !result_rows(query, out)) {
         return false;
     }
     const struct rising *rising = find_rising(query);
@@ -569,5 +586,6 @@ bool query_result(struct query *query, struct relation *out)
                                                   .is_rowtime = true};
     query_name_arrival(query, out);
     query_pass_key(query, out);
-    return !query->select->distinct || query_distinct(query, rising, out);
+    return (!query->select->distinct || query_distinct(query, rising, out)) &&
+           (!query_sorts_all(query) || query_sort(query, out));
 }

@@ -1,7 +1,7 @@
 /* FROM: streams, views, queries within and reference tables. */
 #include <stdio.h>
 
-#include "lib/sql/plan/internal.h"
+#include "lib/sql/plan/final.h"
 
 static void add_column(struct relation *relation, const char *name, struct type type, size_t index)
 {
@@ -185,9 +185,10 @@ static bool source_rows(struct planner *planner, const struct source *source, st
                    "UNNEST needs a stream before it");
         return false;
     }
-    bool is_good = source->query  ? plan_query(planner, source->query, NULL, out)
-                   : source->call ? plan_table_function(planner, source->call, out)
-                                  : from_name(planner, source, out);
+    bool is_good = source->is_absent ? plan_single_row(planner, out)
+                   : source->query   ? plan_query(planner, source->query, NULL, out)
+                   : source->call    ? plan_table_function(planner, source->call, out)
+                                     : from_name(planner, source, out);
     if (is_good && source->as_of && !out->table && planner->table_use == TABLE_NONE) {
         plan_error(planner, source->place, "write FROM s JOIN t FOR SYSTEM_TIME AS OF s.time ON …",
                    "FOR SYSTEM_TIME belongs to the right side of a join");
@@ -201,8 +202,10 @@ static bool one_source(struct planner *planner, const struct source *source,
 {
     struct bytes alias = source->alias.size > 0 ? source->alias : source->name;
     const struct window *over = source->over;
-    bool is_good = source_rows(planner, source, out) &&
-                   (!source->window || plan_window_source(planner, source, select, out));
+    bool is_good =
+        source_rows(planner, source, out) &&
+        (!select->has_subquery_in_from || relation_await_subqueries(planner, out, NULL)) &&
+        (!source->window || plan_window_source(planner, source, select, out));
     for (size_t i = 0; is_good && i < out->count; i++) {
         out->columns[i].source = alias;
     }
@@ -220,16 +223,20 @@ static bool one_source(struct planner *planner, const struct source *source,
     return is_good;
 }
 
+bool plan_has_depth(struct planner *planner, struct place place)
+{
+    enum { DEPTH_MAX = 2 * SQL_NESTING_MAX }; /* the parser does not see through views and WITH */
+    if (planner->source_depth >= DEPTH_MAX) {
+        plan_error(planner, place, "INSERT INTO a table in between",
+                   "queries and joins are nested more than %d deep", DEPTH_MAX);
+    }
+    return planner->source_depth < DEPTH_MAX;
+}
+
 bool plan_source(struct planner *planner, const struct source *source, const struct select *select,
                  struct relation *out)
 {
-    enum { DEPTH_MAX = 2 * SQL_NESTING_MAX }; /* the parser does not see through views and WITH */
-    if (planner->source_depth == DEPTH_MAX) {
-        plan_error(planner, source->place, "INSERT INTO a table in between",
-                   "queries and joins are nested more than %d deep", DEPTH_MAX);
-        return false;
-    }
-    if (!plan_has_room(planner)) {
+    if (!plan_has_depth(planner, source->place) || !plan_has_room(planner)) {
         return false;
     }
     bool is_good;
@@ -237,8 +244,8 @@ bool plan_source(struct planner *planner, const struct source *source, const str
     if (source->join == JOIN_NONE) {
         is_good = one_source(planner, source, select, out);
     } else if (source->right->array) {
-        is_good =
-            plan_source(planner, source->left, select, out) && plan_unnest(planner, source, out);
+        is_good = plan_source(planner, source->left, select, out) && relation_scan(planner, out) &&
+                  plan_unnest(planner, source, out);
     } else {
         is_good = plan_join(planner, source, select, out);
     }

@@ -31,7 +31,11 @@ static bool select_reads(const struct planner *planner, const struct select *sel
                          struct bytes name)
 {
     for (; select; select = select->union_all) {
-        if (source_reads(planner, select->from, name)) {
+        bool reads = source_reads(planner, select->from, name);
+        for (size_t i = 0; !reads && i < select->subqueries.count; i++) {
+            reads = select_reads(planner, select->subqueries.list[i]->query, name);
+        }
+        if (reads) {
             return true;
         }
     }
@@ -109,17 +113,29 @@ static void trial_end(struct plan *plan, const struct before_trial *before)
     plan->warnings.count = before->warning_count;
 }
 
-/* Plans the query and discards the result: whether it is valid. Sets needs_event_time. */
-static bool try_query(struct planner *planner, const struct select *select,
-                      struct sql_errors *errors)
+struct tried {
+    bool is_valid, is_updating, has_warnings;
+};
+
+/* Plans the query and discards the result. Sets needs_event_time. */
+static struct tried try_out(struct planner *planner, const struct select *select,
+                            struct sql_errors *errors)
 {
     const struct before_trial before = trial_begin(planner->plan);
     struct planner trial = trial_of(planner, errors);
     struct relation rows;
     bool is_valid = plan_query(&trial, select, NULL, &rows) && !trial.failed;
+    const struct tried tried = {is_valid, is_valid && rows.is_updating,
+                                planner->plan->warnings.count > before.warning_count};
     planner->needs_event_time = trial.needs_event_time;
     trial_end(planner->plan, &before);
-    return is_valid;
+    return tried;
+}
+
+static bool try_query(struct planner *planner, const struct select *select,
+                      struct sql_errors *errors)
+{
+    return try_out(planner, select, errors).is_valid;
 }
 
 void plan_try_source(struct planner *planner, struct source *source, const struct select *select)
@@ -128,6 +144,7 @@ void plan_try_source(struct planner *planner, struct source *source, const struc
     struct planner trial = trial_of(planner, plan_take(planner, sizeof(struct sql_errors)));
     struct relation rows;
     trial.table_use = TABLE_RESULT;
+    trial.is_final = false;
     source->is_tried = true;
     source->is_updating =
         trial.errors && plan_source(&trial, source, select, &rows) && rows.is_updating;
@@ -144,6 +161,34 @@ static bool has_watermarks(const struct planner *planner)
     return has;
 }
 
+static bool is_bounded_statement(const struct planner *planner, const struct statement *s)
+{
+    return planner->given && planner->given->is_bounded && !s->emits_changes;
+}
+
+/* Sets is_final and has_no_late_rows. A table with a key still gets the changes of a query that can give them,
+ * since only they delete its rows. */
+static void choose_final(struct planner *planner, const struct statement *s,
+                         const struct target *target)
+{
+    struct sql_errors ignored = {0};
+    if (is_bounded_statement(planner, s) && s->may_be_standard) {
+        const struct tried as_kinesis = try_out(planner, s->select, &ignored);
+        planner->is_standard = !as_kinesis.is_valid || as_kinesis.has_warnings;
+    }
+    bool is_final = is_bounded_statement(planner, s) && planner->is_standard;
+    planner->has_no_late_rows = is_final;
+    planner->has_late_rows |= !is_final;
+    bool writes_table =
+        target ? target->stream->deletion || keyed_table_find(planner, s->target)
+               : s->kind == STATEMENT_VIEW && statement_find(planner, STATEMENT_OUTPUT, s->name);
+    if (is_final && writes_table && !s->select->has_limit) {
+        planner->demand.retractions = true;
+        is_final = !try_out(planner, s->select, &ignored).is_updating;
+    }
+    planner->is_final = is_final;
+}
+
 static bool plan_statement(struct planner *planner, const struct statement *s,
                            const struct target *target, struct relation *out)
 {
@@ -153,11 +198,14 @@ static bool plan_statement(struct planner *planner, const struct statement *s,
     planner->line = s->place.line;
     planner->ttl_ms = s->ttl_ms;
     planner->is_standard = s->dialect == DIALECT_STANDARD;
+    planner->is_final = planner->has_no_late_rows = false;
     if (s->dialect == DIALECT_EITHER) { /* old rules: Kinesis's, if the SELECT is valid there */
         planner->is_standard =
             planner->script->has_standard || !try_query(planner, s->select, &ignored);
     }
-    planner->demand.retractions = !target && planner->given && planner->given->wants_retractions &&
+    choose_final(planner, s, target);
+    planner->demand.retractions = !target && !planner->is_final && planner->given &&
+                                  planner->given->wants_retractions &&
                                   !has_statement(planner, STATEMENT_OUTPUT);
     if (planner->demand.retractions) {
         planner->demand.retractions = try_query(planner, s->select, &ignored);
@@ -271,7 +319,8 @@ static void plan_pump(struct planner *planner, const struct statement *s)
         target.places = places_of(planner, stream, &s->names);
         target.count = s->names.count;
     }
-    (stream->deletion ? add_union_writers : add_writer)(planner, s, &target, stream);
+    bool is_sorted = s->select->in_final && is_bounded_statement(planner, s);
+    (stream->deletion && !is_sorted ? add_union_writers : add_writer)(planner, s, &target, stream);
 }
 
 /* A stream with the columns and rows of the statement's query. Its index; SIZE_MAX: an error. */
@@ -334,6 +383,7 @@ static void plan_view(struct planner *planner, const struct statement *s)
         (void)add_result(planner, s, s->name);
     } else if (!is_read) {
         planner->is_standard = planner->demand.is_unread = true;
+        planner->is_final = planner->has_no_late_rows = is_bounded_statement(planner, s);
         planner->failed |= !try_query(planner, s->select, planner->errors);
         planner->demand.is_unread = false;
         if (s->is_materialized) {
@@ -361,6 +411,7 @@ static void plan_select(struct planner *planner, const struct statement *s)
         size_t stream = add_result(planner, s, name);
         planner->plan->select = is_stored ? SIZE_MAX : stream;
         planner->plan->is_select_standard = planner->is_standard;
+        planner->plan->is_select_final = planner->is_final && !is_stored;
     }
 }
 

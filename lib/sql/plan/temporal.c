@@ -1,5 +1,6 @@
 /* The join of a stream with a table that changes: which time decides, and which key. */
 #include "lib/sql/operator/temporal.h"
+#include "lib/sql/plan/final.h"
 #include "lib/sql/plan/nested.h"
 
 struct table_join {
@@ -15,6 +16,9 @@ struct table_join {
 
 bool source_is_changing(struct planner *planner, struct source *source, const struct select *select)
 {
+    if (planner->is_final && !source->as_of && !follows_ksqldb(planner)) {
+        return false; /* the join reads its last rows */
+    }
     if (!source->query && !statement_find(planner, STATEMENT_VIEW, source->name)) {
         const struct statement *table = keyed_table_find(planner, source->name);
         return (source->as_of && !plan_table_find(planner->plan, source->name)) ||
@@ -39,10 +43,12 @@ static bool plan_table_side(struct table_join *join, const struct select *select
     planner->has_event_time = source->needs_event_time && !planner->is_trial;
     planner->demand = (struct demand){.retractions = true};
     planner->table_inputs = 0;
+    planner->is_final = false;
     bool is_good = plan_source(planner, source, select, &join->table);
     planner->awaited_inputs |= join->is_by_event ? planner->table_inputs : 0;
     planner->table_inputs |= outer.table_inputs;
     planner->table_use = outer.table_use;
+    planner->is_final = outer.is_final;
     planner->has_event_time = outer.has_event_time;
     planner->needs_event_time = outer.needs_event_time;
     planner->demand = outer.demand;
@@ -273,6 +279,12 @@ static bool check_form(const struct table_join *join)
             join->planner, source->place,
             "write stream [LEFT] JOIN table; a stream has no PRIMARY KEY, and its rows are final",
             "a table that changes can only be joined to a stream on its left");
+        return false;
+    }
+    if (join->planner->is_final && !relation_is_ordered(join->stream)) {
+        plan_error(join->planner, source->place,
+                   "join the table first, in an inner SELECT without subqueries",
+                   "a join with a table that changes needs rows in the order of time");
         return false;
     }
     if (source->within_ms > 0 || source->left->over || source->right->over) {

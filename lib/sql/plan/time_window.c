@@ -3,7 +3,7 @@
  * The operators give a result the end of its window as ROWTIME, so window_start and its like are
  * rewritten as functions of ROWTIME. Only a TUMBLE that is not grouped at once computes them for each
  * row. */
-#include "lib/sql/plan/query.h"
+#include "lib/sql/plan/final.h"
 
 enum bound { BOUND_START, BOUND_END, BOUND_TIME, BOUND_NONE };
 static const char *const bound_names[] = {"window_start", "window_end", "window_time"};
@@ -103,6 +103,22 @@ static bool delay_by(struct binder *binder, const struct node *time, struct time
            relation_pipe(binder->planner, rows, delay_new(&binder->planner->plan->arena, &options));
 }
 
+/* Where the input ends, any TIMESTAMP will do: all rows are sorted by it. */
+static bool sorts_all_by(struct binder *binder, const struct node *time)
+{
+    if (!binder->planner->is_final || binder->relation->table ||
+        (relation_is_ordered(binder->relation) && time_offset_of(binder, time).is_known)) {
+        return false;
+    }
+    const struct expression *value = bind_node(binder, time);
+    if (value && value->type.kind != TYPE_TIMESTAMP) {
+        plan_error(binder->planner, time->place,
+                   "convert it in an inner SELECT: CAST(… AS TIMESTAMP)",
+                   "the time of a window must be a TIMESTAMP");
+    }
+    return true;
+}
+
 static bool find_shift(struct windowing *w, struct relation *rows)
 {
     struct binder binder = {.planner = w->planner, .relation = rows};
@@ -110,8 +126,10 @@ static bool find_shift(struct windowing *w, struct relation *rows)
         return false;
     }
     const struct node *time = w->window->time;
-    struct time_offset offset = time_attribute(&binder, time, "a window");
-    bool delays = w->planner->plan->rules >= SQL_RULES_2 && rows->clock &&
+    const struct time_offset any = {true, 0, INT64_C(1) << 52};
+    bool sorts_all = sorts_all_by(&binder, time);
+    struct time_offset offset = sorts_all ? any : time_attribute(&binder, time, "a window");
+    bool delays = !sorts_all && w->planner->plan->rules >= SQL_RULES_2 && rows->clock &&
                   rows->clock == w->planner->watermark;
     w->shift_ms = offset_is_exact(offset) || delays ? offset.low_ms : 0;
     if (offset_is_exact(offset) || !offset.is_known) {
@@ -206,11 +224,43 @@ static void check_bound_call(const struct windowing *w, const struct node *call)
     }
 }
 
+static struct node *rewritten(const struct windowing *w, struct node *node);
+
+static void rewrite_order(const struct windowing *w, struct order **at)
+{
+    for (struct order *copy; *at && (copy = plan_take(w->planner, sizeof(*copy))) != NULL;
+         at = &copy->next) {
+        *copy = **at;
+        copy->value = rewritten(w, copy->value);
+        *at = copy;
+    }
+}
+
+/* Replaces a window of OVER, or those of a WINDOW clause, by copies. */
+static void rewrite_windows(const struct windowing *w, struct window **at)
+{
+    for (struct window *copy; *at && (copy = plan_take(w->planner, sizeof(*copy))) != NULL;
+         at = &copy->next) {
+        *copy = **at;
+        struct node **list =
+            plan_take(w->planner, (copy->partition.count + 1) * sizeof(struct node *));
+        for (size_t i = 0; list && i < copy->partition.count; i++) {
+            list[i] = rewritten(w, copy->partition.list[i]);
+        }
+        copy->partition.list = list ? list : copy->partition.list;
+        rewrite_order(w, &copy->order);
+        *at = copy;
+    }
+}
+
 /* A copy of the expression in which the window's bounds are computed. `node` may be NULL. */
 static struct node *rewritten(const struct windowing *w, struct node *node)
 {
     enum aggregate_kind kind;
-    if (!node || (node->kind == NODE_CALL && aggregate_kind_of(node->name, &kind))) {
+    if (node && node->over && w->planner->is_final) {
+        node = made_node(w->planner, *node);
+        rewrite_windows(w, &node->over);
+    } else if (!node || (node->kind == NODE_CALL && aggregate_kind_of(node->name, &kind))) {
         return node;
     }
     enum bound bound = bound_of(node);
@@ -267,11 +317,10 @@ static void rewrite_select(const struct windowing *w, struct select *select)
         copy->value = rewritten(w, copy->value);
         *at = copy;
     }
-    for (struct order **at = &select->order, *copy;
-         *at && (copy = plan_take(w->planner, sizeof(*copy))) != NULL; at = &copy->next) {
-        *copy = **at;
-        copy->value = rewritten(w, copy->value);
-        *at = copy;
+    rewrite_order(w, &select->order);
+    if (w->planner->is_final) {
+        select->qualify = rewritten(w, select->qualify);
+        rewrite_windows(w, &select->windows);
     }
 }
 

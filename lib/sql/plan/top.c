@@ -22,9 +22,16 @@ struct ranked {
     bool is_versioned; /* a join by event time wants all rows, and finds the latest itself */
 };
 
-static bool is_rank(const struct node *node)
+bool is_rank_call(const struct node *node)
 {
     return node->over && is_among(node->name, " ROW_NUMBER RANK DENSE_RANK ");
+}
+
+enum ranking ranking_of(const struct node *call)
+{
+    return is_call(call, "RANK")         ? RANKING_RANK
+           : is_call(call, "DENSE_RANK") ? RANKING_DENSE_RANK
+                                         : RANKING_ROW_NUMBER;
 }
 
 /* ---- the limit ---- */
@@ -62,11 +69,11 @@ static void find_rank(struct ranked *r)
 {
     const struct node *qualify = r->select->qualify;
     const struct select *reader = r->planner->demand.reader;
-    if (qualify && qualify->arguments.count == 2 && is_rank(qualify->arguments.list[0])) {
+    if (qualify && qualify->arguments.count == 2 && is_rank_call(qualify->arguments.list[0])) {
         r->call = qualify->arguments.list[0];
     }
     for (const struct item *item = r->select->items; item && !r->call; item = item->next) {
-        if (is_rank(item->value)) {
+        if (is_rank_call(item->value)) {
             r->item = item;
             r->call = item->value;
         }
@@ -88,6 +95,13 @@ static void find_rank(struct ranked *r)
     r->options.shows_rank &= r->options.limit > 1;
 }
 
+int64_t rank_limit(struct planner *planner, const struct select *select, const struct node *call)
+{
+    struct ranked r = {.planner = planner, .select = select};
+    find_rank(&r);
+    return r.call == call && r.options.limit > 0 ? r.options.limit : INT64_MAX;
+}
+
 /* ---- the rows to rank ---- */
 
 static void add_item(struct ranked *r, struct item ***end, struct item item)
@@ -101,17 +115,20 @@ static void add_item(struct ranked *r, struct item ***end, struct item item)
     }
 }
 
-/* The alias of an aggregate stands for it. */
-static struct item term_item(const struct ranked *r, struct node *term)
+const struct node *rank_term(const struct item *items, const struct node *term)
 {
-    for (const struct item *item = r->select->items; item && term->kind == NODE_NAME;
-         item = item->next) {
-        if (item != r->item && term->qualifier.size == 0 && bytes_equal(item->alias, term->name) &&
+    for (const struct item *item = items; item && term->kind == NODE_NAME; item = item->next) {
+        if (term->qualifier.size == 0 && bytes_equal(item->alias, term->name) &&
             has_aggregate(item->value)) {
-            return (struct item){.value = item->value};
+            return item->value;
         }
     }
-    return (struct item){.value = term};
+    return term;
+}
+
+static struct item term_item(const struct ranked *r, const struct node *term)
+{
+    return (struct item){.value = (struct node *)(uintptr_t)rank_term(r->select->items, term)};
 }
 
 /* The rank is 1 until the operator says otherwise. */
@@ -286,9 +303,7 @@ static bool add_operator(struct ranked *r)
     options->terms = terms;
     options->types = r->rows.types;
     options->width = r->rows.width;
-    options->ranking = is_call(r->call, "RANK")         ? RANKING_RANK
-                       : is_call(r->call, "DENSE_RANK") ? RANKING_DENSE_RANK
-                                                        : RANKING_ROW_NUMBER;
+    options->ranking = ranking_of(r->call);
     find_window(r);
     r->is_versioned = gives_versions(r);
     if (r->is_versioned) {

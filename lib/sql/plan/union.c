@@ -138,6 +138,7 @@ static bool plan_union(struct planner *planner, const struct select *select,
 bool plan_query(struct planner *planner, const struct select *select, const struct target *target,
                 struct relation *out)
 {
+    select = planner->is_final && select->in_final ? select->in_final : select;
     if (!select->union_all) {
         return plan_one_query(planner, select, target, out);
     }

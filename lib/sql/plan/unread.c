@@ -60,7 +60,7 @@ bool query_is_read(const struct query *query, const struct result *result)
     struct bytes name = result->name;
     bool may_be_shared = query->binder.grouping || has_over(result->node); /* an aggregate */
     if (!reader || may_be_shared || !query->planner->is_standard || query->select->distinct ||
-        name.size == 0 || memchr(name.data, '.', name.size)) {
+        reader->set || name.size == 0 || memchr(name.data, '.', name.size)) {
         return true;
     }
     if (!plan_spend(query->planner, reader->size + result->node->size)) {
@@ -73,7 +73,7 @@ bool query_is_read(const struct query *query, const struct result *result)
     }
     return source_names(reader->from, name) || mentions_name(reader->where, name) ||
            nodes_name(&reader->group, name) || nodes_name(&reader->partition, name) ||
-           mentions_name(reader->having, name) || window_names(reader->windows, name) ||
-           order_names(reader->order, name) ||
+           mentions_name(reader->having, name) || mentions_name(reader->qualify, name) ||
+           window_names(reader->windows, name) || order_names(reader->order, name) ||
            (reader->window && mentions_name(reader->window->time, name));
 }

@@ -73,9 +73,9 @@ static struct type result_type(enum aggregate_kind kind, struct type argument)
     return type_of(TYPE_BIGINT);
 }
 
-/* Where an aggregate's result is. NUMBERs are summed as DOUBLEs, and the sum is a NUMBER again. */
-static struct expression *result_column(struct binder *binder, const struct aggregate *aggregate,
-                                        size_t index)
+/* NUMBERs are summed as DOUBLEs, and the sum is a NUMBER again. */
+struct expression *aggregate_column(struct binder *binder, const struct aggregate *aggregate,
+                                    size_t index)
 {
     struct arena *arena = &binder->planner->plan->arena;
     struct expression *column = expression_column(arena, aggregate->type, index);
@@ -140,8 +140,7 @@ static bool take_constant(struct binder *binder, const struct node *node, struct
     return is_good;
 }
 
-/* `binder` sees the rows that are aggregated. */
-static bool describe(struct binder *binder, const struct node *node, struct aggregate *out)
+bool aggregate_describe(struct binder *binder, const struct node *node, struct aggregate *out)
 {
     (void)aggregate_kind_of(node->name, &out->kind);
     if (node->arguments.count == 0) {
@@ -237,6 +236,8 @@ struct expression *bind_aggregate(struct binder *binder, const struct node *node
     struct binder rows = *binder;
     rows.grouping = NULL;
     rows.sliding = NULL;
+    rows.overs = NULL;
+    rows.aliases = NULL;
     size_t i = same_call(&rows, grouping->calls, grouping->count, node);
     if (i == SIZE_MAX) {
         i = grouping->count;
@@ -245,7 +246,7 @@ struct expression *bind_aggregate(struct binder *binder, const struct node *node
                        CALLS_MAX);
             return NULL;
         }
-        if (!describe(&rows, node, &grouping->aggregates[i])) {
+        if (!aggregate_describe(&rows, node, &grouping->aggregates[i])) {
             return NULL;
         }
         if (grouping->aggregates[i].kind >= AGGREGATE_NTH) {
@@ -255,8 +256,8 @@ struct expression *bind_aggregate(struct binder *binder, const struct node *node
         }
         grouping->calls[grouping->count++] = (struct node *)(uintptr_t)node;
     }
-    return result_column(binder, &grouping->aggregates[i],
-                         COLUMN_FIRST + grouping->terms.count + i);
+    return aggregate_column(binder, &grouping->aggregates[i],
+                            COLUMN_FIRST + grouping->terms.count + i);
 }
 
 /* ---- sliding ---- */
@@ -306,10 +307,8 @@ static bool check_order(struct binder *rows, const struct window *window)
     return offset.is_known;
 }
 
-/* The rows that the aggregate needs of the window. NULL: an error was added. */
-static const struct window *frame_for(struct planner *planner, const struct node *call,
-                                      const struct aggregate *aggregate,
-                                      const struct window *window)
+const struct window *aggregate_frame(struct planner *planner, const struct node *call,
+                                     const struct aggregate *aggregate, const struct window *window)
 {
     enum { LAG_ROWS_MAX = 100000000 };
     bool is_unbounded = window->extent == EXTENT_UNBOUNDED;
@@ -417,10 +416,10 @@ struct expression *bind_sliding(struct binder *binder, const struct node *node)
             return NULL;
         }
         if (!window || !check_order(&rows, window) ||
-            !describe(&rows, node, &sliding->aggregates[i])) {
+            !aggregate_describe(&rows, node, &sliding->aggregates[i])) {
             return NULL;
         }
-        window = frame_for(binder->planner, node, &sliding->aggregates[i], window);
+        window = aggregate_frame(binder->planner, node, &sliding->aggregates[i], window);
         size_t number = window ? window_number(&rows, sliding, window) : SIZE_MAX;
         if (number == SIZE_MAX) {
             return NULL;
@@ -429,7 +428,7 @@ struct expression *bind_sliding(struct binder *binder, const struct node *node)
         sliding->aggregates[i].window = number;
         sliding->calls[sliding->count++] = (struct node *)(uintptr_t)node;
     }
-    return result_column(binder, &sliding->aggregates[i], binder->relation->width + i);
+    return aggregate_column(binder, &sliding->aggregates[i], binder->relation->width + i);
 }
 
 struct expression *bind_row_number(struct binder *binder, const struct node *node)

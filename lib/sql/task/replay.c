@@ -43,7 +43,7 @@ static int compare(const void *left, const void *right)
 /* Rows of all streams, by their times. */
 static void write_lines(struct replay *replay)
 {
-    if (replay->count > 0) {
+    if (replay->count > 0 && !replay->plan->is_select_final) {
         array_sort(replay->lines, replay->count, sizeof(*replay->lines), compare);
     }
     for (size_t i = 0; i < replay->count && !replay->is_cut; i++) {
@@ -322,7 +322,7 @@ bool replay_lines(struct replay *replay, struct bytes lines)
 
 bool replay_end(struct replay *replay)
 {
-    if (!replay->has_ended) {
+    if (!replay->has_ended || replay->plan->is_select_final) {
         task_finish(replay->task);
     }
     return write_all(replay);

@@ -7,7 +7,6 @@
 #define HINT_CHANGE "the rows of a stream are immutable: write CREATE STREAM changed AS SELECT …"
 #define HINT_JOIN   "put the query into FROM, and JOIN it"
 #define HINT_SET    "remove it: the INSERT statements of a file run together"
-#define HINT_WHERE  "a stream is unbounded: filter rows with WHERE"
 
 /* Phrases of other dialects. They are looked for only where parsing fails, so their words remain
  * free as names. The first that fits counts; `second` NULL: anything may follow. */
@@ -31,7 +30,6 @@ static const struct phrase {
     {"PARTITIONED", "BY", "PARTITIONED BY in this place",
      "write CREATE TABLE name (…) PARTITIONED BY (k) WITH (…)"},
     {"TABLESAMPLE", NULL, "TABLESAMPLE", "write WHERE MOD(id, 10) = 0"},
-    {"OFFSET", NULL, "OFFSET", HINT_WHERE},
     {"VALUES", "(", "VALUES",
      "put records with weir put, or constant rows into the file of a CREATE REFERENCE TABLE"},
     {"WITH", "RECURSIVE", "WITH RECURSIVE", "write a JOIN for each level"},

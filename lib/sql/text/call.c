@@ -261,6 +261,9 @@ static struct node *any_call(struct parser *parser, struct node *call)
         return parser_rewrite(parser, call, &call);
     }
     parser_want(parser, "(");
+    if (is_call(call, "EXISTS") && parser_is_subquery(parser)) {
+        return parser_subquery(parser, parser->before.place, "EXISTS", NULL);
+    }
     bool tries = is_call(call, "TRY_CAST") && !parser_is_own_function(parser, call->name);
     if (is_call(call, "CURSOR")) {
         call->kind = NODE_QUERY;

@@ -163,6 +163,9 @@ static struct node *primary(struct parser *parser)
         return literal(parser, place, type_of(TYPE_VARCHAR), value);
     }
     if (parser_take(parser, "(")) {
+        if (parser_is_subquery(parser)) {
+            return parser_subquery(parser, place, "SELECT", NULL);
+        }
         struct node *inner = parser_expression(parser);
         if (parser_is(parser, ",")) {
             parser_refuse(parser, place, "write a = 1 AND b = 2, or JSON_ARRAY(a, b) for one value",
@@ -333,9 +336,8 @@ static struct node *matching(struct parser *parser, struct node *left, struct pl
     }
     if (parser_take(parser, "IN")) {
         parser_want(parser, "(");
-        if (parser_is(parser, "SELECT")) {
-            parser_refuse(parser, parser->token.place, "join the two streams",
-                          "IN (SELECT …) is not supported");
+        if (parser_is_subquery(parser)) {
+            return parser_subquery(parser, parser->token.place, "IN", left);
         }
         struct node *any = NULL;
         do {

@@ -32,6 +32,7 @@ struct parser {
     uint32_t loose_offset;
     const char *form; /* the syntax of the present clause: the hint where there is no better one */
     bool saw_kinesis, saw_emit; /* the present statement has SELECT STREAM, or ksqlDB's EMIT */
+    bool saw_changes;           /* EMIT CHANGES */
     bool saw_standard;          /* or any syntax that Kinesis lacks; only old rules read it */
     struct script *script;      /* NULL: only columns are parsed */
     uint32_t time_digits;       /* after the seconds, of the last TIMESTAMP type */
@@ -41,7 +42,8 @@ struct parser {
     struct nodes own_functions; /* names behind CREATE FUNCTION, anywhere in the text */
     int64_t ttl_ms;             /* for the next statement */
     struct named_query *named;
-    size_t source_count; /* of the statement, those of a query of WITH at each use */
+    struct select *select; /* whose expressions are being parsed; NULL: none */
+    size_t source_count;   /* of the statement, those of a query of WITH at each use */
     /* While the definition of a function is parsed: see rewrite.c. */
     const struct node *rewritten;
     struct node *aggregate;
@@ -131,6 +133,12 @@ struct order *parser_orders(struct parser *parser, int64_t *out_within_ms);
 void parser_stream_or_query(struct parser *parser, struct source *out);
 struct source *parser_sources(struct parser *parser);
 struct select *parser_select(struct parser *parser);
+/* Within an expression, behind "(": whether a subquery begins here; and that, up to behind its ")". `name` is
+ * that of NODE_QUERY, and `left` may be NULL. */
+bool parser_is_subquery(const struct parser *parser);
+struct node *parser_subquery(struct parser *parser, struct place place, const char *name,
+                             struct node *left);
+void select_needs_end(struct select *select, struct place place, enum needs_end why);
 /* SELECT * FROM (query). NULL: `query` is, or memory is short. */
 struct select *parser_all_of(struct parser *parser, struct select *query);
 bool parser_set_ttl(struct parser *parser); /* false: the statement is another one */

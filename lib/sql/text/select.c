@@ -131,9 +131,21 @@ static void partition_key(struct parser *parser, struct select *select)
     } while (parser_take(parser, ","));
 }
 
-/* LIMIT, FETCH and EMIT. How rows are emitted follows from the query, so EMIT only marks the dialect. */
+void select_needs_end(struct select *select, struct place place, enum needs_end why)
+{
+    if (select->needs_end == NEEDS_NO_END) {
+        select->needs_end = why;
+        select->needs_end_place = place;
+    }
+}
+
+/* ORDER BY, LIMIT, OFFSET, FETCH and EMIT. On a stream, how rows are emitted follows from the query. */
 static void ending(struct parser *parser, struct select *select)
 {
+    if (parser_take(parser, "ORDER")) {
+        parser_want(parser, "BY");
+        select->order = parser_orders(parser, &select->within_ms);
+    }
     for (;; parser->saw_standard = true) {
         parser->saw_emit |= parser_is(parser, "EMIT");
         bool fetches =
@@ -145,12 +157,31 @@ static void ending(struct parser *parser, struct select *select)
                 (void)(parser_take(parser, "ROWS") || parser_take(parser, "ROW"));
                 parser_want(parser, "ONLY");
             }
+        } else if (parser_take(parser, "OFFSET")) {
+            select_needs_end(select, parser->before.place, NEEDS_END_OFFSET);
+            select->offset = parser_count(parser, "the number of rows", INT32_MAX);
+            (void)(parser_take(parser, "ROWS") || parser_take(parser, "ROW"));
         } else if (parser_take_two(parser, "EMIT", "FINAL")) {
             select->emits_final = true;
-        } else if (!parser_take_two(parser, "EMIT", "CHANGES")) {
+        } else if (parser_take_two(parser, "EMIT", "CHANGES")) {
+            parser->saw_changes = true;
+        } else {
             return;
         }
     }
+}
+
+static void from_clause(struct parser *parser, struct select *select)
+{
+    size_t subqueries = select->subqueries.count;
+    if (subqueries > 0 && !parser_is(parser, "FROM") &&
+        (select->from = parser_allocate(parser, sizeof(struct source))) != NULL) {
+        *select->from = (struct source){.is_absent = true, .place = select->place};
+        return;
+    }
+    parser_want(parser, "FROM");
+    select->from = parser_sources(parser);
+    select->has_subquery_in_from = select->subqueries.count > subqueries;
 }
 
 static struct select *one_select(struct parser *parser)
@@ -160,6 +191,7 @@ static struct select *one_select(struct parser *parser)
         return NULL;
     }
     select->place = parser->token.place;
+    parser->select = select;
     parser->form =
         "write SELECT columns FROM stream [JOIN stream ON …] [WHERE …] [GROUP BY …] [HAVING …] [QUALIFY …] [LIMIT n]";
     parser_want(parser, "SELECT");
@@ -171,8 +203,7 @@ static struct select *one_select(struct parser *parser)
     }
     size_t nodes_before = parser->node_count;
     select->items = items(parser);
-    parser_want(parser, "FROM");
-    select->from = parser_sources(parser);
+    from_clause(parser, select);
     parser_hints(parser, hints, select->from);
     select->window = parser_window_clause(parser);
     if (parser_take(parser, "WHERE")) {
@@ -191,10 +222,6 @@ static struct select *one_select(struct parser *parser)
     if (parser_take(parser, "QUALIFY")) {
         select->qualify = parser_expression(parser);
         parser->saw_standard = true;
-    }
-    if (parser_take(parser, "ORDER")) {
-        parser_want(parser, "BY");
-        select->order = parser_orders(parser, &select->within_ms);
     }
     ending(parser, select);
     select->size = parser->node_count - nodes_before;
@@ -224,6 +251,7 @@ static struct select *union_part(struct parser *parser)
     struct select *select = parser_all_of(parser, parser_select(parser));
     parser_want(parser, ")");
     if (select) {
+        parser->select = select;
         ending(parser, select);
     }
     return select;
@@ -257,48 +285,173 @@ static void named_queries(struct parser *parser)
     } while (parser_take(parser, ","));
 }
 
-/* The LIMIT behind the last part of a union is that of the whole. */
-static struct select *limit_union(struct parser *parser, struct select *first, struct select *last)
+/* ---- UNION, INTERSECT and EXCEPT ---- */
+
+/* What stands behind the last part is meant for the whole. */
+static void move_ending(struct select *last, struct select *whole, bool with_order)
 {
-    if (!last || last == first || !last->has_limit) {
-        return first;
+    whole->has_limit = last->has_limit;
+    whole->limit = last->limit;
+    whole->offset = last->offset;
+    last->has_limit = false;
+    last->offset = 0;
+    if (with_order) {
+        whole->order = last->order;
+        last->order = NULL;
+    }
+}
+
+/* A copy of the union, which its ORDER BY sorts as a whole. */
+static struct select *sorted_union(struct parser *parser, const struct select *part)
+{
+    struct select *first = NULL, *last = NULL;
+    for (struct select **end = &first; part; part = part->union_all, end = &last->union_all) {
+        if ((*end = last = parser_allocate(parser, sizeof(*last))) == NULL) {
+            return NULL;
+        }
+        *last = *part;
     }
     struct select *whole = parser_all_of(parser, first);
-    if (whole) {
-        whole->has_limit = true;
-        whole->limit = last->limit;
-        last->has_limit = false;
+    if (whole && last) {
+        move_ending(last, whole, true);
     }
     return whole;
 }
 
+/* On a stream, the last part of a UNION ALL keeps its ORDER BY. */
+static struct select *end_union(struct parser *parser, struct select *first, struct select *last)
+{
+    bool is_sorted = last->order && last->within_ms == 0;
+    const struct select *sorted = is_sorted ? sorted_union(parser, first) : NULL;
+    struct select *whole =
+        last->has_limit || last->offset > 0 ? parser_all_of(parser, first) : first;
+    if (whole && whole != first) {
+        move_ending(last, whole, false);
+    }
+    if (whole) {
+        whole->in_final = sorted;
+    }
+    return whole;
+}
+
+/* SELECT *, is_right FROM (query) */
+static struct select *side_of_set(struct parser *parser, struct select *query, bool is_right)
+{
+    struct select *side = parser_all_of(parser, query);
+    struct item *flag = side ? parser_allocate(parser, sizeof(*flag)) : NULL;
+    if (!flag) {
+        return NULL;
+    }
+    flag->value = node_new(parser, NODE_LITERAL, query->place);
+    flag->value->type = type_of(TYPE_BOOLEAN);
+    flag->value->value.integer = is_right;
+    side->items->next = flag;
+    return side;
+}
+
+/* Of the operator at `place`. With SET_NONE, that is a UNION without duplicates. */
+static struct select *combine(struct parser *parser, struct place place, enum set_operation set,
+                              struct select *left, struct select *right)
+{
+    struct select *first = set ? side_of_set(parser, left, false) : parser_all_of(parser, left);
+    struct select *whole = parser_all_of(parser, first);
+    if (!whole || !right) {
+        return NULL;
+    }
+    move_ending(right, whole, true);
+    first->union_all = set ? side_of_set(parser, right, true) : parser_all_of(parser, right);
+    whole->set = set;
+    whole->distinct = set == SET_NONE;
+    select_needs_end(whole, place, set ? NEEDS_END_SET : NEEDS_END_UNION);
+    return whole;
+}
+
+/* Takes the word, unless ALL follows. */
+static bool take_set_word(struct parser *parser, const char *word)
+{
+    if (parser_is_next(parser, "ALL") || !parser_take(parser, word)) {
+        return false;
+    }
+    (void)parser_take(parser, "DISTINCT");
+    return true;
+}
+
+static struct select *intersection(struct parser *parser)
+{
+    struct select *left = union_part(parser);
+    for (struct place place; place = parser->token.place, take_set_word(parser, "INTERSECT");) {
+        left = combine(parser, place, SET_INTERSECT, left, union_part(parser));
+        parser->depth++;
+    }
+    return left;
+}
+
+static struct select *set_of_parts(struct parser *parser)
+{
+    struct select *first = intersection(parser), *last = first;
+    while (last) {
+        struct place place = parser->token.place;
+        bool is_except = take_set_word(parser, "EXCEPT");
+        if (parser->depth > SQL_NESTING_MAX) {
+            parser_refuse(parser, place, NULL, "queries are nested too deeply");
+        } else if (parser_is(parser, "EXCEPT") || parser_is(parser, "INTERSECT")) {
+            parser_refuse(parser, place, "leave out ALL",
+                          "EXCEPT ALL and INTERSECT ALL are not supported");
+        }
+        if (is_except || take_set_word(parser, "UNION")) {
+            first = last = combine(parser, place, is_except ? SET_EXCEPT : SET_NONE, first,
+                                   intersection(parser));
+            parser->depth++;
+        } else if (parser_take_two(parser, "UNION", "ALL")) {
+            last = last->union_all = intersection(parser);
+        } else {
+            return last == first ? first : end_union(parser, first, last);
+        }
+    }
+    return first;
+}
+
 struct select *parser_select(struct parser *parser)
 {
-    struct select *first = NULL, *last, **end = &first;
-    struct named_query *outer = parser->named;
+    struct named_query *named = parser->named;
+    struct select *outer = parser->select;
+    const unsigned depth = parser->depth;
     if (++parser->depth > SQL_NESTING_MAX) {
         parser_refuse(parser, parser->token.place, NULL, "queries are nested too deeply");
     }
     if (parser_take(parser, "WITH")) {
         named_queries(parser);
     }
-    do {
-        *end = last = union_part(parser);
-        if (!*end) {
-            break;
-        }
-        end = &(*end)->union_all;
-        if (parser_is(parser, "EXCEPT") || parser_is(parser, "INTERSECT")) {
-            parser_refuse(parser, parser->token.place, "join the two streams",
-                          "EXCEPT and INTERSECT are not supported");
-        }
-        if (parser_is(parser, "UNION") && !parser_is_next(parser, "ALL")) {
-            parser_refuse(parser, parser->token.place,
-                          "write UNION ALL, and SELECT DISTINCT around it",
-                          "a UNION that removes duplicates is not supported");
-        }
-    } while (parser_take(parser, "UNION") && parser_take(parser, "ALL"));
-    parser->depth--;
-    parser->named = outer;
-    return limit_union(parser, first, last);
+    struct select *select = set_of_parts(parser);
+    parser->depth = depth;
+    parser->named = named;
+    parser->select = outer;
+    return select;
+}
+
+/* ---- subqueries ---- */
+
+bool parser_is_subquery(const struct parser *parser)
+{
+    return parser->select && !parser->rewritten &&
+           (parser_is(parser, "SELECT") ||
+            (parser->rules >= SQL_RULES_9 && parser_is(parser, "WITH") &&
+             token_is_name(&parser->after)));
+}
+
+struct node *parser_subquery(struct parser *parser, struct place place, const char *name,
+                             struct node *left)
+{
+    const char *form = parser->form;
+    struct node *node = node_new(parser, NODE_QUERY, place);
+    select_needs_end(parser->select, place, left ? NEEDS_END_IN : NEEDS_END_SUBQUERY);
+    node->name = bytes_of_string(name);
+    node->query = parser_select(parser);
+    parser->form = form;
+    parser_want(parser, ")");
+    if (left) {
+        node_argument(parser, node, left);
+    }
+    nodes_add(parser, &parser->select->subqueries, node);
+    return node;
 }

@@ -368,7 +368,7 @@ struct statement *parser_statement(struct parser *parser)
         return NULL;
     }
     s->place = s->name_place = parser->token.place;
-    parser->saw_standard = parser->saw_kinesis = parser->saw_emit = false;
+    parser->saw_standard = parser->saw_kinesis = parser->saw_emit = parser->saw_changes = false;
     parser->source_count = 0;
     s->ttl_ms = parser->ttl_ms;
     if (parser_is(parser, "SELECT") || parser_is(parser, "WITH") || parser_is(parser, "(")) {
@@ -389,5 +389,6 @@ struct statement *parser_statement(struct parser *parser)
     } else {
         parser_fail(parser, "begin with SELECT * FROM stream", "CREATE, INSERT, SELECT or DROP");
     }
+    s->emits_changes = parser->saw_changes;
     return s;
 }

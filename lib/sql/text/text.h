@@ -63,7 +63,7 @@ enum node_kind {
     NODE_LITERAL, /* `type` and `value` */
     NODE_CALL,    /* functions and operators: `name` is "SUM", "+", "CASE" … */
     NODE_STAR,    /* of a SELECT list, perhaps with a qualifier; of COUNT(*) */
-    NODE_QUERY,   /* CURSOR(SELECT …) */
+    NODE_QUERY, /* `name` is "CURSOR", "EXISTS", "IN" with one argument, or "SELECT" for a value */
 };
 
 struct nodes {
@@ -124,6 +124,7 @@ struct window {
     struct nodes partition;
     struct order *order;
     bool lacks_frame; /* neither RANGE nor ROWS */
+    bool is_whole;    /* BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING */
     int64_t extent;   /* ms, or rows before the present one; EXTENT_UNBOUNDED */
 };
 #define EXTENT_UNBOUNDED INT64_MAX
@@ -144,6 +145,7 @@ enum join { JOIN_NONE, JOIN_INNER, JOIN_LEFT, JOIN_RIGHT, JOIN_FULL };
 
 /* What stands behind FROM: exactly one of stream, query, call, array, or two sides of a join. */
 struct source {
+    bool is_absent; /* or none of them: a SELECT of subqueries needs no FROM */
     struct place place;
     struct bytes name, alias; /* alias {NULL, 0}: none */
     struct nodes columns;     /* AS alias(column, …) */
@@ -177,6 +179,18 @@ struct order {
     bool places_nulls; /* NULLS FIRST or NULLS LAST */
 };
 
+/* The first clause of a SELECT that a stream without an end does not allow. */
+enum needs_end {
+    NEEDS_NO_END,
+    NEEDS_END_OFFSET,
+    NEEDS_END_FOLLOWING,
+    NEEDS_END_UNION,
+    NEEDS_END_SET,
+    NEEDS_END_IN,
+    NEEDS_END_SUBQUERY
+};
+enum set_operation { SET_NONE, SET_INTERSECT, SET_EXCEPT };
+
 struct select {
     size_t size; /* nodes of its expressions, and of the queries within */
     struct place place;
@@ -186,7 +200,7 @@ struct select {
     struct node *where, *having, *qualify;
     struct time_window *window; /* of GROUP BY, or the WINDOW clause */
     bool emits_final, has_limit;
-    uint32_t limit;
+    uint32_t limit, offset;
     struct nodes group;
     struct place group_place;
     struct nodes partition; /* PARTITION BY: the partition key of the results */
@@ -196,6 +210,14 @@ struct select {
     int64_t within_ms;             /* ORDER BY … WITHIN INTERVAL */
     struct select *union_all;      /* the next part */
     const struct item *rank_terms; /* the first item that the planner has added for a top N */
+    /* For an input that ends: */
+    enum needs_end needs_end;
+    struct place needs_end_place;
+    struct nodes subqueries; /* of its expressions */
+    bool has_subquery_in_from;
+    /* It reads the UNION ALL of both sides, with a last column that is true for the right one. */
+    enum set_operation set;
+    const struct select *in_final; /* takes the place of this union, and is sorted as a whole */
 };
 
 /* The part of a record from which a column is read. */
@@ -353,6 +375,8 @@ struct statement {
     enum statement_kind dropped;
     struct place place, name_place, target_place;
     enum dialect dialect;
+    bool emits_changes;           /* it says EMIT CHANGES */
+    bool may_be_standard;         /* a plain SELECT that has the dialect of other statements */
     bool replace, is_conditional; /* OR REPLACE; IF [NOT] EXISTS */
     bool is_materialized;         /* of a view: it is a stream, too */
     bool is_read_only;            /* CREATE SOURCE STREAM */

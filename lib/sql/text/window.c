@@ -58,6 +58,13 @@ static void extent(struct parser *parser, struct window *window)
     }
     if (between) {
         parser_want(parser, "AND");
+        struct place place = parser->token.place;
+        window->is_whole = parser->select && window->extent == EXTENT_UNBOUNDED &&
+                           parser_take_two(parser, "UNBOUNDED", "FOLLOWING");
+        if (window->is_whole) {
+            select_needs_end(parser->select, place, NEEDS_END_FOLLOWING);
+            return;
+        }
         refuse_following(parser);
         parser_want(parser, "CURRENT");
         parser_want(parser, "ROW");

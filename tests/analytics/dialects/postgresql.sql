@@ -99,39 +99,39 @@ select id from carts where 'sale' = any(tags);
 
 select * from orders order by amount desc limit 3;
 --> error: a stream has no end, so ORDER BY must begin with a time attribute or a window, ascending
---> hint: for the top rows, select ROW_NUMBER() OVER ([PARTITION BY window_end] ORDER BY x DESC) AS rank, and end with QUALIFY rank <= 10
+--> hint: ask about the existing records with --until-now, or select ROW_NUMBER() OVER ([PARTITION BY window_end] ORDER BY x DESC) AS rank, and end with QUALIFY rank <= 10
 
 select userId, count(*) from orders group by userId order by 2 desc;
 --> error: a stream has no end, so ORDER BY must begin with a time attribute or a window, ascending
---> hint: for the top rows, select ROW_NUMBER() OVER ([PARTITION BY window_end] ORDER BY x DESC) AS rank, and end with QUALIFY rank <= 10
+--> hint: ask about the existing records with --until-now, or select ROW_NUMBER() OVER ([PARTITION BY window_end] ORDER BY x DESC) AS rank, and end with QUALIFY rank <= 10
 
 select distinct on (userId) * from orders order by userId, ts desc;
 --> error: DISTINCT ON is not supported
 --> hint: write QUALIFY ROW_NUMBER() OVER (PARTITION BY k ORDER BY t DESC) = 1
 
 select * from orders where id in (select id from payments);
---> error: IN (SELECT …) is not supported
---> hint: join the two streams
+--> error: IN (SELECT …) is not supported on a stream without an end
+--> hint: ask about the existing records with --until-now, or join the two streams
 
 select * from orders o where exists (select 1 from payments p where p.id = o.id);
---> error: a SELECT in this place is not supported
---> hint: put the query into FROM, and JOIN it
+--> error: a SELECT in this place is not supported on a stream without an end
+--> hint: ask about the existing records with --until-now, or put the query into FROM, and JOIN it
 
 select * from orders where amount > (select avg(amount) from orders);
---> error: a SELECT in this place is not supported
---> hint: put the query into FROM, and JOIN it
+--> error: a SELECT in this place is not supported on a stream without an end
+--> hint: ask about the existing records with --until-now, or put the query into FROM, and JOIN it
 
 select * from orders join (select userId, sum(amount) s from orders group by 1) t using (userId);
 --> warning: each row is joined once, with the table's current row: later changes of the table do not update the result
 --> id, userId, amount, ts, s: 1, ann, 10.0, 10:00:05, 10.0 | 2, bob, 40.0, 10:00:40, 40.0 | 3, ann, 30.0, 10:00:30, 40.0 | 4, ann, 20.0, 10:01:10, 60.0 | 5, cy, 5.0, 10:02:30, 5.0
 
 select id from orders union select id from payments;
---> error: a UNION that removes duplicates is not supported
---> hint: write UNION ALL, and SELECT DISTINCT around it
+--> error: a UNION that removes duplicates is not supported on a stream without an end
+--> hint: ask about the existing records with --until-now, or write UNION ALL, and SELECT DISTINCT around it
 
 select id from orders except select id from payments;
---> error: EXCEPT and INTERSECT are not supported
---> hint: join the two streams
+--> error: EXCEPT and INTERSECT are not supported on a stream without an end
+--> hint: ask about the existing records with --until-now, or join the two streams
 
 select lead(id) over (order by ts) from orders;
 --> error: there is no function LEAD
@@ -162,8 +162,8 @@ select string_agg(userId, ',' order by id) from orders;
 --> hint: remove it: values are taken in the order of their rows
 
 select * from orders limit 2 offset 1;
---> error: OFFSET is not supported
---> hint: a stream is unbounded: filter rows with WHERE
+--> error: OFFSET is not supported on a stream without an end
+--> hint: ask about the existing records with --until-now, or filter rows with WHERE
 
 select * from orders where (id, userId) = (1, 'ann');
 --> error: a list in parentheses is not supported here

@@ -41,7 +41,7 @@ class Weir:
             pathlib.Path(folder, "records").write_text("".join(
                 json.dumps({"at": f"2026-03-01 12:00:{n / 1000:06.3f}", "input": table, "data": data}) + "\n"
                 for n, (table, data) in enumerate(records)))
-            done = subprocess.run([self.program, "sql", "replay", "sql", "records"], cwd=folder, capture_output=True, text=True, check=False)
+            done = subprocess.run([self.program, "sql", "replay", "--emit-changes", "sql", "records"], cwd=folder, capture_output=True, text=True, check=False)
         if done.returncode != 0:
             raise Refused(f"Weir exits with {done.returncode}: {done.stderr}")
         lines = [json.loads(line) for line in done.stdout.split("\n") if line]
