@@ -369,9 +369,6 @@ static enum status standby_offer(struct standby *s, const Weir__SiteStart *next,
         return status == STATUS_MORE ? STATUS_OK : status;
     }
     status = standby_fetch_newest(s, next->is_planned ? next->state : "", error);
-    if (status == STATUS_OK && next->at_ms != 0) { /* so the controllers have its revocations */
-        status = standby_stage_all(s, 0, error);
-    }
     if (status == STATUS_OK && next->at_ms != 0) {
         status = standby_stage_all(s, 0, error); /* an old state lacks the latest revocations */
         if (status != STATUS_OK) {
