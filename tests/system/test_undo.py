@@ -285,8 +285,9 @@ def test_a_drill_shows_tuesday_on_friday_and_gives_up_without_the_key(bin_dir, t
         a.create("orders", 1)
         a.run("weir", "queue", "create", "jobs", "--retention", "1h")
         sites.wait_saved(a)
-        set_clocks_to("+30m")
+        set_clocks_to("+30m")  # the first state of that quarter of an hour will stay
         time.sleep(3)  # until all processes have read it
+        sites.wait(a, "a state has that time", lambda: int(sites.objects("/state/")[-1].split("/")[-1][:13]) > (time.time() + 1200) * 1000)
         sites.ctl(a, "stream create tuesday")
         for words in "queue send jobs", "put orders":
             a.run("weir", *words.split(), stdin="early\n")
@@ -313,6 +314,6 @@ def test_a_drill_shows_tuesday_on_friday_and_gives_up_without_the_key(bin_dir, t
         key_file(b).write_text(key_file(a).read_text())
         b.configure("controller-1", "")
         restart_archivist(b)
-        sites.wait(b, "it says why", lambda: "add the former key" in sites.ctl(b, f"site drill --at {then}", check=False).stderr)
+        assert "add the former key" in sites.ctl(b, f"site drill --at {then}", check=False).stderr
         sites.ctl(b, "site takeover --accept-loss")
         assert "later" in sites.ctl(b, "stream list").stdout

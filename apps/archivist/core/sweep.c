@@ -267,15 +267,15 @@ static enum status sweep_pack(void *context, const char *name, uint64_t bytes)
 }
 
 struct thinned_state {
-    uint64_t time_ms, index;
+    uint64_t time_ms;
+    struct archive_name name, cut; /* the second is empty until one that fits is listed */
 };
 
 struct states {
     struct archive_job *job;
     struct archive_name newest;     /* in the cluster's own line */
     struct archive_name consistent; /* ditto, of those that are not ahead of their records (A23) */
-    struct buf thinned; /* of struct thinned_state: those that stay of the listed line, by time */
-    size_t next;        /* the first of them whose cut has not been listed yet */
+    struct buf thinned; /* of struct thinned_state: those that stay of the listed line */
 };
 
 static void states_release(struct states *states)
@@ -288,31 +288,48 @@ static bool is_thinned(const struct archive_view *view, uint64_t time_ms)
     return time_ms + min_u64(view->keep_ms / 2, ALL_STATES_MS) < view->now_ms;
 }
 
-/* Listings are in the order of time, so every sweep chooses the same states. */
-static bool is_first_of_period(const struct states *states, uint64_t time_ms)
+/* Listings have no order. So of `name` and the one that was kept so far, the later is removed. */
+static enum status keep_earlier(struct archive_job *job, struct archive_name *kept,
+                                const char *name)
 {
-    const struct archive_view *view = &states->job->view;
-    const struct thinned_state *all = (const void *)states->thinned.data;
-    size_t count = states->thinned.size / sizeof(*all);
-    return time_ms + archive_state_life_ms(view->keep_ms) >= view->now_ms &&
-           (count == 0 || all[count - 1].time_ms / THINNED_MS != time_ms / THINNED_MS);
+    const struct archive_name former = *kept;
+    if (former.text[0] != '\0' && strcmp(name, former.text) >= 0) {
+        return strcmp(name, former.text) == 0 ? STATUS_OK : job_remove(job, name);
+    }
+    (void)snprintf(kept->text, sizeof(kept->text), "%s", name);
+    return former.text[0] != '\0' ? job_remove(job, former.text) : STATUS_OK;
 }
 
-/* Whether it is the first cut that fits a thinned state. */
-static bool is_needed_cut(struct states *states, uint64_t time_ms, uint64_t index)
+/* The first state of each period stays. */
+static enum status thin_state(struct states *states, const char *name, uint64_t time_ms)
 {
-    const struct thinned_state *all = (const void *)states->thinned.data;
-    bool is_needed = false;
-    for (size_t i = states->next; i < states->thinned.size / sizeof(*all); i++) {
-        if (all[i].time_ms > time_ms) {
-            break;
-        }
-        if (index <= all[i].index) {
-            is_needed = true;
-            states->next = i + 1;
+    struct archive_job *job = states->job;
+    struct thinned_state *all = (void *)states->thinned.data, first = {.time_ms = time_ms};
+    if (time_ms + archive_state_life_ms(job->view.keep_ms) < job->view.now_ms) {
+        return job_remove(job, name);
+    }
+    for (size_t i = 0; i < states->thinned.size / sizeof(*all); i++) {
+        if (all[i].time_ms / THINNED_MS == time_ms / THINNED_MS) {
+            all[i].time_ms = min_u64(all[i].time_ms, time_ms);
+            return keep_earlier(job, &all[i].name, name);
         }
     }
-    return is_needed;
+    (void)snprintf(first.name.text, sizeof(first.name.text), "%s", name);
+    return job_fail(job, buf_append(&states->thinned, &first, sizeof(first)), "a sweep");
+}
+
+/* The first cut that fits such a state stays with it. */
+static enum status thin_cut(struct states *states, const char *name, uint64_t time_ms)
+{
+    struct thinned_state *all = (void *)states->thinned.data, *last = NULL;
+    for (size_t i = 0; i < states->thinned.size / sizeof(*all); i++) {
+        if (all[i].time_ms <= time_ms && (last == NULL || all[i].time_ms > last->time_ms)) {
+            last = &all[i];
+        }
+    }
+    return last != NULL && archive_name_index(name) <= archive_name_index(last->name.text)
+               ? keep_earlier(states->job, &last->cut, name)
+               : job_remove(states->job, name);
 }
 
 static enum status note_state(void *context, const char *name, uint64_t bytes)
@@ -340,11 +357,7 @@ static enum status sweep_state(void *context, const char *name, uint64_t bytes)
                                  strcmp(name, states->consistent.text) != 0
                            : states->newest.text[0] != '\0';
     bool is_old = time_ms != 0 && is_replaced && is_thinned(&job->view, time_ms);
-    if (is_old && is_first_of_period(states, time_ms)) {
-        const struct thinned_state state = {time_ms, archive_name_index(name)};
-        return job_fail(job, buf_append(&states->thinned, &state, sizeof(state)), "a sweep");
-    }
-    return is_old ? job_remove(job, name) : sweep_unfinished(job, name);
+    return is_old ? thin_state(states, name, time_ms) : sweep_unfinished(job, name);
 }
 
 /* The newest state needs the cuts from its time on. One from the future would hide all later ones. */
@@ -354,11 +367,12 @@ static enum status sweep_cut(void *context, const char *name, uint64_t bytes)
     struct states *states = context;
     struct archive_job *job = states->job;
     uint64_t time_ms = archive_name_time(name), state_ms = archive_name_time(states->newest.text);
-    bool is_old = time_ms != 0 && time_ms < state_ms && is_thinned(&job->view, time_ms) &&
-                  !is_needed_cut(states, time_ms, archive_name_index(name));
+    bool is_old = time_ms != 0 && time_ms < state_ms && is_thinned(&job->view, time_ms);
+    if (is_old) {
+        return thin_cut(states, name, time_ms);
+    }
     bool is_future = time_ms > max_u64(job->view.now_ms, state_ms) + CUT_FUTURE_MS;
-    return time_ms != 0 && (is_old || is_future) ? job_remove(job, name)
-                                                 : sweep_unfinished(job, name);
+    return time_ms != 0 && is_future ? job_remove(job, name) : sweep_unfinished(job, name);
 }
 
 enum status archive_sweep_cluster(struct archive_job *job)
@@ -375,7 +389,7 @@ enum status archive_sweep_cluster(struct archive_job *job)
     size_t lines = 1 + (view->owns_old_lines ? view->old_line_count : 0);
     for (size_t i = 0; i < lines && status == STATUS_OK; i++) {
         uint64_t line = i == 0 ? view->line : view->old_lines[i - 1];
-        states.thinned.size = states.next = 0;
+        states.thinned.size = 0;
         status = io->list(io->context, archive_line_prefix(line, "state", "").text, sweep_state,
                           &states, &job->error);
         if (status == STATUS_OK) {

@@ -144,7 +144,10 @@ static enum status standby_note_state(void *context, const char *name)
 {
     struct standby_line *line = context;
     struct archive_name *newest = &line->state;
-    line->first_ms = line->first_ms != 0 ? line->first_ms : archive_name_time(name);
+    uint64_t time_ms = archive_name_time(name);
+    if (time_ms != 0 && (line->first_ms == 0 || time_ms < line->first_ms)) {
+        line->first_ms = time_ms;
+    }
     standby_note_whole(line, name);
     if (archive_name_time(name) != 0 && archive_state_is_newer(name, newest->text)) {
         (void)snprintf(newest->text, sizeof(newest->text), "%s", name);
