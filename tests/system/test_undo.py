@@ -208,7 +208,7 @@ def test_tuesdays_mistakes_are_undone_on_friday(archive, set_clocks):  # noqa: F
     for command in "term", "start":  # it sweeps when it starts
         cluster.local(command, "archivist-1")
     archive.wait("Tuesday's states are thinned", lambda: 1 <= sum(row["time_ms"] <= tuesday_ms for row in states(archive)) <= 2)
-    archive.wait("and its cuts", lambda: 1 <= sum("/cuts/" in name and int(name.split("/")[-1][:13]) <= tuesday_ms + HOUR_MS
+    archive.wait("and its cuts", lambda: 1 <= sum("/cuts/1" in name and int(name.split("/")[-1][:13]) <= tuesday_ms + HOUR_MS
                                                   for name in archive.store.sizes(PREFIX)) <= 2)
 
     for name in "broker-1", "broker-2", "broker-3":  # a new leader lets nothing expire either
@@ -287,12 +287,12 @@ def test_a_drill_shows_tuesday_on_friday_and_gives_up_without_the_key(bin_dir, t
         sites.wait_saved(a)
         set_clocks_to("+30m")  # the first state of that quarter of an hour will stay
         time.sleep(3)  # until all processes have read it
-        sites.wait(a, "a state has that time", lambda: int(sites.objects("/state/")[-1].split("/")[-1][:13]) > (time.time() + 1200) * 1000)
+        sites.wait(a, "a state has that time", lambda: int(sites.objects("/state/1")[-1].split("/")[-1][:13]) > (time.time() + 1200) * 1000)
         sites.ctl(a, "stream create tuesday")
         for words in "queue send jobs", "put orders":
             a.run("weir", *words.split(), stdin="early\n")
         sites.wait_saved(a)
-        before = sites.objects("/state/")
+        before = sites.objects("/state/1")
         then = (datetime.now(UTC) + timedelta(minutes=30)).isoformat(timespec="milliseconds").replace("+00:00", "Z")
         a.run("weir", "queue", "receive", "jobs", "--count", "1", "--delete")
         sites.wait_saved(a)
@@ -301,7 +301,7 @@ def test_a_drill_shows_tuesday_on_friday_and_gives_up_without_the_key(bin_dir, t
         sites.ctl(a, "stream create later")
         sites.wait_saved(a)
         restart_archivist(a)
-        sites.wait(a, "Tuesday's states are thinned", lambda: len(set(before) & set(sites.objects("/state/"))) < len(before))
+        sites.wait(a, "Tuesday's states are thinned", lambda: len(set(before) & set(sites.objects("/state/1"))) < len(before))
 
         former = rotate(a)
         key_file(b).write_text(key_file(a).read_text() + former)
