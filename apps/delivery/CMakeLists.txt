@@ -22,7 +22,7 @@ weir_library(delivery_record SOURCES record/record.c record/bundle.c record/conv
 add_subdirectory(iceberg)
 weir_library(delivery_evaluate SOURCES evaluate/evaluate.c evaluate/process.c LINK delivery_spec worker_turnstile process ${JQ_LIBRARY})
 weir_library(delivery_catalog SOURCES catalog/catalog.c catalog/rest.c catalog/request.c catalog/directory.c catalog/document.c
-    catalog/storage.c catalog/marks.c catalog/commit.c catalog/expire.c LINK delivery_iceberg objects PkgConfig::CURL)
+    catalog/storage.c catalog/marks.c catalog/commit.c catalog/expire.c catalog/upkeep.c LINK delivery_iceberg objects PkgConfig::CURL)
 weir_library(delivery_parcel SOURCES parcel/parcel.c LINK function delivery_event delivery_record weir_client)
 weir_library(delivery_database SOURCES database/commits.c database/connection.c database/sql.c database/rows.c database/table.c
     database/follow.c database/changes.c database/upsert.c database/copy.c database/pool.c database/mark.c database/pg_type.c

@@ -5,10 +5,12 @@ import functools
 import json
 import os
 import pathlib
+import re
 import sys
 import time
 import traceback
 import uuid
+import zlib
 
 PATH_ID = 2147483546  # of the column file_path in position deletes
 
@@ -158,9 +160,29 @@ def add_file(request):
     return True
 
 
+def search(request):
+    """The files below the folder that have the text, as they are, in a row of Parquet, or in a block of Avro."""
+    import pyarrow.parquet
+
+    def contents(path):
+        data = path.read_bytes()
+        yield data
+        if path.suffix == ".parquet":
+            yield str(pyarrow.parquet.read_table(path).to_pylist()).encode()
+        for block in data.split(data[-16:])[1:-1] if path.suffix == ".avro" and b"deflate" in data else ():
+            yield zlib.decompress(re.sub(rb"^([\x80-\xff]*[\x00-\x7f]){2}", b"", block), -15)
+
+    def has_text(path):
+        try:
+            return any(request["text"].encode() in data for data in contents(path))
+        except (FileNotFoundError, IsADirectoryError):
+            return False
+    return sorted(str(path) for path in pathlib.Path(request["folder"]).rglob("*") if has_text(path))
+
+
 def main():
     os.chdir("/")  # ClickHouse reads only below its working directory
-    actions = {action.__name__: action for action in (clickhouse, duckdb, duckdb_seconds, pyiceberg, appended, audit, parquet_types, append, add_file)}
+    actions = {action.__name__: action for action in (clickhouse, duckdb, duckdb_seconds, pyiceberg, appended, audit, parquet_types, append, add_file, search)}
     for request in map(json.loads, sys.stdin):
         try:
             response = {"result": actions[request["do"]](request)}

@@ -29,6 +29,7 @@ struct catalog {
     const char *location; /* the delivery's own for a new table; NULL or "": the target's */
     struct storage storage;
     struct catalog_session *session;
+    bool loads_all; /* catalog_load() gives all snapshots */
 };
 
 struct table_property {

@@ -1,5 +1,7 @@
 #include "apps/delivery/catalog/commit.h"
 
+#include <inttypes.h>
+
 #include "apps/delivery/iceberg/list.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
@@ -73,7 +75,7 @@ static enum status change_marks(const struct commit_attempt *a, struct arena *ar
     size_t most = a->count + (a->table.properties == NULL ? 0 : a->table.properties->count),
            count = 0;
     struct table_mark *marks = arena_take(arena, most * sizeof(*marks));
-    struct table_property *properties = arena_take(arena, (most + 1) * sizeof(*properties));
+    struct table_property *properties = arena_take(arena, (most + 2) * sizeof(*properties));
     if (marks == NULL || properties == NULL) {
         return STATUS_NO_MEMORY;
     }
@@ -106,6 +108,16 @@ static enum status change_marks(const struct commit_attempt *a, struct arena *ar
     if (iceberg_writer_has_position_deletes(a->windows[0]->writer) &&
         iceberg_text(a->table.properties, ICEBERG_DELETES_PROPERTY).size == 0) {
         properties[count++] = (struct table_property){ICEBERG_DELETES_PROPERTY, "position"};
+    }
+    if (iceberg_writer_has_position_deletes(a->windows[0]->writer) &&
+        (a->table.current == NULL ||
+         iceberg_text(a->table.properties, ICEBERG_DELETES_PROPERTY).size == 0)) {
+        struct bytes now = arena_format(arena, "%" PRIu64, clock_unix_ms());
+        if (now.data == NULL) {
+            return STATUS_NO_MEMORY;
+        }
+        properties[count++] =
+            (struct table_property){UPKEEP_PURGED_PROPERTY, (const char *)now.data};
     }
     change->properties = properties;
     change->property_count = count;
@@ -233,7 +245,8 @@ static enum status commit_with_retries(struct commit_attempt *a, struct error *e
         status = commit_chosen(a, &committed, error);
         if (status == STATUS_OK) {
             a->commit->snapshots = committed.snapshot_count;
-            status = expire_snapshots(catalog, &committed, a->commit->backlog, error);
+            status =
+                expire_snapshots(catalog, &committed, EXPIRE_BATCH_MIN, a->commit->backlog, error);
             if (status != STATUS_OK && status != STATUS_STALE) { /* the next commit tries again */
                 trace(TRACE_WARNING, "delivery", "cannot expire snapshots of %s: %s",
                       catalog->table, error->text);

@@ -10,6 +10,7 @@
 
 #include "apps/delivery/catalog/expire.h"
 #include "apps/delivery/catalog/marks.h"
+#include "apps/delivery/catalog/upkeep.h"
 #include "apps/delivery/iceberg/cache.h"
 
 struct commit_window {

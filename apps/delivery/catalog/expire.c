@@ -63,11 +63,16 @@ static int by_sequence_number(const void *a, const void *b)
     return (x->sequence_number > y->sequence_number) - (x->sequence_number < y->sequence_number);
 }
 
+bool expire_is_on(const struct iceberg_metadata *table)
+{
+    return table->current != NULL && has_property(table, CATALOG_EXPIRE_PROPERTY, "true") &&
+           !has_property(table, "gc.enabled", "false");
+}
+
 size_t expire_choose(const struct iceberg_metadata *table, int64_t now_ms,
                      int64_t out[EXPIRE_BATCH_MAX])
 {
-    if (table->current == NULL || !has_property(table, CATALOG_EXPIRE_PROPERTY, "true") ||
-        has_property(table, "gc.enabled", "false")) {
+    if (!expire_is_on(table)) {
         return 0;
     }
     AUTO(free_pointer) bool *is_in_main = calloc(table->snapshot_count, sizeof(bool));
@@ -77,21 +82,25 @@ size_t expire_choose(const struct iceberg_metadata *table, int64_t now_ms,
         return 0;
     }
     const struct node *branch = node_get(node_get(table->root, "refs"), "main");
-    int64_t kept = iceberg_integer(table->properties, "history.expire.min-snapshots-to-keep",
-                                   EXPIRE_KEPT_DEFAULT);
+    int64_t kept = iceberg_integer(table->properties, "history.expire.min-snapshots-to-keep", -1);
     int64_t age_ms = iceberg_integer(table->properties, "history.expire.max-snapshot-age-ms", -1);
     kept = iceberg_integer(branch, "min-snapshots-to-keep", kept);
     age_ms = iceberg_integer(branch, "max-snapshot-age-ms", age_ms);
-    int64_t first_kept = table->current->sequence_number, depth = 0;
+    int64_t first_kept = table->current->sequence_number, depth = 0, replaced_ms = now_ms;
     for (const struct iceberg_snapshot *at = table->current; at != NULL;
          at = find_parent(table, at)) {
         is_in_main[at - table->snapshots] = true;
         bool is_young = age_ms >= 0 ? at->timestamp_ms > now_ms - age_ms
                                     : at->timestamp_ms > now_ms - EXPIRE_AGE_DEFAULT_MS &&
                                           depth < EXPIRE_YOUNG_MAX;
-        if (depth++ < kept || is_young) {
+        bool is_counted =
+            kept >= 0 ? depth < kept
+                      : depth < EXPIRE_KEPT_DEFAULT && replaced_ms > now_ms - EXPIRE_REPLACED_MS;
+        if (is_counted || is_young) {
             first_kept = at->sequence_number;
         }
+        replaced_ms = at->timestamp_ms;
+        depth++;
     }
     keep_referenced(table, is_in_main, is_kept);
     size_t count = 0;
@@ -104,7 +113,7 @@ size_t expire_choose(const struct iceberg_metadata *table, int64_t now_ms,
         }
     }
     array_sort(old, count, sizeof(*old), by_sequence_number);
-    count = count < EXPIRE_BATCH_MIN ? 0 : count < EXPIRE_BATCH_MAX ? count : EXPIRE_BATCH_MAX;
+    count = count < EXPIRE_BATCH_MAX ? count : EXPIRE_BATCH_MAX;
     for (size_t i = 0; i < count; i++) {
         out[i] = old[i].id;
     }
@@ -120,6 +129,7 @@ struct file_uses {
     } * items;
     size_t count, capacity;
     struct arena arena;
+    bool has_removals; /* one of the manifests records that files were removed */
 };
 
 static void file_uses_release(struct file_uses *uses)
@@ -142,6 +152,22 @@ static int by_name_needed_first(const void *a, const void *b)
     return order != 0 ? order : y->is_needed - x->is_needed;
 }
 
+static void sort_uses(struct file_uses *uses)
+{
+    array_sort(uses->items, uses->count, sizeof(*uses->items), by_name_needed_first);
+}
+
+/* In sorted uses: the first one of its file. */
+static bool is_first_use(const struct file_uses *uses, size_t i)
+{
+    return i == 0 || compare_file_names(&uses->items[i - 1], &uses->items[i]) != 0;
+}
+
+static bool may_succeed_later(enum status status)
+{
+    return status == STATUS_UNAVAILABLE || status == STATUS_CANCELLED || status == STATUS_NO_MEMORY;
+}
+
 static enum status add_uses(const struct catalog *catalog, const char *list_uri, bool is_needed,
                             struct file_uses *uses, struct error *error)
 {
@@ -157,6 +183,7 @@ static enum status add_uses(const struct catalog *catalog, const char *list_uri,
         }
         uses->items[uses->count++] =
             (struct file_use){(const char *)uri.data, is_needed, i == list.count};
+        uses->has_removals |= i < list.count && list.manifests[i].files[ICEBERG_DELETED] > 0;
     }
     return status;
 }
@@ -186,15 +213,103 @@ static enum status find_uses(const struct catalog *catalog, const struct iceberg
     for (size_t at = 0; at < backlog->lists.size && status == STATUS_OK;) {
         const char *uri = (const char *)backlog->lists.data + at;
         status = add_uses(catalog, uri, false, uses, error);
-        if (status != STATUS_UNAVAILABLE && status != STATUS_CANCELLED &&
-            status != STATUS_NO_MEMORY) {
+        if (!may_succeed_later(status)) {
             status = STATUS_OK; /* another writer or an earlier attempt may have deleted the list */
         }
         at += strlen(uri) + 1;
     }
-    array_sort(uses->items, uses->count, sizeof(*uses->items), by_name_needed_first);
+    sort_uses(uses);
     return status;
 }
+
+/* ---- data files and delete files ---- */
+
+static enum status add_candidate(void *context, struct bytes uri)
+{
+    struct file_uses *files = context;
+    uri = arena_copy(&files->arena, uri);
+    if (uri.data == NULL || !ARRAY_ROOM(files->items, files->count, files->capacity)) {
+        return STATUS_NO_MEMORY;
+    }
+    files->items[files->count++] = (struct file_use){.uri = (const char *)uri.data};
+    return STATUS_OK;
+}
+
+static enum status spare_candidate(void *context, struct bytes uri)
+{
+    struct file_uses *files = context;
+    AUTO(free_pointer) char *text = strndup((const char *)uri.data, uri.size);
+    const struct file_use use = {.uri = text};
+    if (text == NULL) {
+        return STATUS_NO_MEMORY;
+    }
+    ARRAY_SEARCH(size_t, at, files->count, compare_file_names(&files->items[at], &use) < 0);
+    if (at < files->count && compare_file_names(&files->items[at], &use) == 0) {
+        files->items[at].is_needed = true;
+    }
+    return STATUS_OK;
+}
+
+/* A snapshot's files are its parent's or new ones. Only another engine can add an old file again, for
+ * example by a cherry-pick, so all of its snapshots are read too. */
+static enum status spare_needed_files(const struct catalog *catalog,
+                                      const struct iceberg_metadata *table, struct file_uses *uses,
+                                      struct file_uses *files, struct error *error)
+{
+    struct storage storage = catalog->storage;
+    const struct iceberg_io io = storage_io(&storage);
+    enum status status = STATUS_OK;
+    for (size_t i = 0; i < table->snapshot_count && status == STATUS_OK; i++) {
+        const struct iceberg_snapshot *kept = &table->snapshots[i];
+        if (!bytes_equal(iceberg_text(node_get(kept->node, "summary"), "engine-name"),
+                         bytes_of_string("weir"))) {
+            status = add_uses(catalog, kept->manifest_list, true, uses, error);
+        }
+    }
+    sort_uses(uses);
+    for (size_t i = 0; i < uses->count && status == STATUS_OK; i++) {
+        const struct file_use *use = &uses->items[i];
+        if (use->is_needed && !use->is_list && is_first_use(uses, i)) {
+            status = iceberg_manifest_files(use->uri, false, &io, spare_candidate, files, error);
+        }
+    }
+    return status;
+}
+
+/* Those of Weir's own manifests that go, unless a manifest that stays has them. `uses` stays sorted. */
+static enum status delete_unused_files(const struct catalog *catalog,
+                                       const struct iceberg_metadata *table, struct file_uses *uses,
+                                       struct error *error)
+{
+    AUTO(file_uses_release) struct file_uses files = {0};
+    struct storage storage = catalog->storage;
+    const struct iceberg_io io = storage_io(&storage);
+    enum status status = STATUS_OK;
+    for (size_t i = 0; i < uses->count && !may_succeed_later(status); i++) {
+        const struct file_use *use = &uses->items[i];
+        if (!use->is_needed && !use->is_list && is_first_use(uses, i) &&
+            is_own_avro_file(table, use->uri)) { /* an earlier attempt may have deleted it */
+            status = iceberg_manifest_files(use->uri, true, &io, add_candidate, &files, error);
+        }
+    }
+    if (may_succeed_later(status) || files.count == 0) {
+        return may_succeed_later(status) ? status : STATUS_OK;
+    }
+    sort_uses(&files);
+    status = spare_needed_files(catalog, table, uses, &files, error);
+    size_t length = strlen(table->data_path);
+    for (size_t i = 0; i < files.count && status == STATUS_OK; i++) {
+        const char *uri = files.items[i].uri;
+        if (!files.items[i].is_needed && is_first_use(&files, i) &&
+            strncmp(uri, table->data_path, length) == 0 && uri[length] == '/' &&
+            !storage_delete(&catalog->storage, uri)) {
+            status = error_set(error, STATUS_UNAVAILABLE, "cannot delete %s", uri);
+        }
+    }
+    return status;
+}
+
+/* ---- an expiry ---- */
 
 /* Deletes either the lists or the manifests. False: some are left. */
 static bool delete_unused(const struct catalog *catalog, const struct iceberg_metadata *table,
@@ -202,8 +317,7 @@ static bool delete_unused(const struct catalog *catalog, const struct iceberg_me
 {
     for (size_t i = 0; i < uses->count; i++) {
         const struct file_use *use = &uses->items[i];
-        if (!use->is_needed && use->is_list == of_lists &&
-            (i == 0 || compare_file_names(use - 1, use) != 0) &&
+        if (!use->is_needed && use->is_list == of_lists && is_first_use(uses, i) &&
             is_own_avro_file(table, use->uri) && !storage_delete(&catalog->storage, use->uri)) {
             return false;
         }
@@ -233,6 +347,11 @@ static void extend_backlog(struct expire_backlog *backlog, const struct iceberg_
             memmem(lists->data, lists->size, one->manifest_list, size) == NULL) {
             status_ignore(buf_append(lists, one->manifest_list, size), "at worst an orphan");
         }
+        bool has_child = false;
+        for (size_t k = 0; k < table->snapshot_count && !has_child; k++) {
+            has_child = table->snapshots[k].parent_id == one->id;
+        }
+        backlog->has_leaf |= !has_child;
         if (one->sequence_number > backlog->last_sequence_number) {
             backlog->last_sequence_number = one->sequence_number;
         }
@@ -240,22 +359,30 @@ static void extend_backlog(struct expire_backlog *backlog, const struct iceberg_
 }
 
 enum status expire_snapshots(const struct catalog *catalog, const struct iceberg_metadata *table,
-                             struct expire_backlog *backlog, struct error *error)
+                             size_t least, struct expire_backlog *backlog, struct error *error)
 {
     AUTO(iceberg_metadata_release) struct iceberg_metadata after = {0};
     AUTO(file_uses_release) struct file_uses uses = {0};
     int64_t ids[EXPIRE_BATCH_MAX];
     const struct table_change change = {
         .expired = ids, .expired_count = expire_choose(table, (int64_t)clock_unix_ms(), ids)};
-    if (change.expired_count == 0) {
+    if (change.expired_count < least || !expire_is_on(table) ||
+        change.expired_count + backlog->lists.size == 0) {
         return STATUS_OK;
     }
     extend_backlog(backlog, table, &change); /* a commit that fails may have been applied */
-    enum status status = catalog_commit(catalog, table, &change, &after, error);
-    if (status != STATUS_OK || after.current == NULL) {
+    enum status status = STATUS_OK;
+    if (change.expired_count > 0) {
+        status = catalog_commit(catalog, table, &change, &after, error);
+        table = &after;
+    }
+    if (status != STATUS_OK || table->current == NULL) {
         return status;
     }
-    status = find_uses(catalog, &after, backlog, &uses, error);
+    status = find_uses(catalog, table, backlog, &uses, error);
+    if (status == STATUS_OK && (uses.has_removals || backlog->has_leaf)) {
+        status = delete_unused_files(catalog, table, &uses, error);
+    }
     /* The lists go last, because the next attempt finds the manifests through them. */
     if (status == STATUS_OK && delete_unused(catalog, table, &uses, false) &&
         delete_unused(catalog, table, &uses, true)) {

@@ -36,7 +36,7 @@ enum status rest_load(const struct catalog *catalog, struct iceberg_metadata *ou
                       struct error *error)
 {
     AUTO(exchange_release) struct exchange x = {0};
-    const struct rest_path path = table_path(catalog, "?snapshots=refs");
+    const struct rest_path path = table_path(catalog, catalog->loads_all ? "" : "?snapshots=refs");
     enum status status = catalog_request(catalog, path.text, NULL, &x, error);
     if (status == STATUS_NOT_FOUND) {
         return error_set(error, status, "the table %s does not exist in %s", catalog->table,

@@ -140,6 +140,8 @@ struct committer {
     bool is_busy;     /* a lane commits */
     bool is_creating; /* a lane creates the table */
     uint64_t cut_ms, gather_until_ms;
+    uint64_t upkeep_ms;   /* when the table's next upkeep is due; 0: no lane has looked yet */
+    struct upkeep upkeep; /* belongs to the lane that commits */
     uint64_t snapshots, manifests; /* of the table, at the last commit */
     struct expire_backlog backlog; /* belongs to the lane that commits */
     struct iceberg_cache cache;    /* ditto */

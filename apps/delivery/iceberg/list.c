@@ -124,6 +124,33 @@ enum status iceberg_list_read(struct iceberg_list *list, const char *uri,
                                       : manifest_unreadable(status, uri, &reader, error);
 }
 
+enum status iceberg_manifest_files(const char *uri, bool only_own, const struct iceberg_io *io,
+                                   enum status (*each)(void *context, struct bytes uri),
+                                   void *context, struct error *error)
+{
+    AUTO(buf_release) struct buf file = {0};
+    AUTO(avro_reader_release) struct avro_reader reader = {0};
+    struct avro_value entry;
+    enum status status = io->get(io->context, uri, &file, error);
+    if (status != STATUS_OK) {
+        return status;
+    }
+    status = avro_reader_open(&reader, buf_bytes(&file));
+    if (status == STATUS_OK && only_own && !manifest_is_own(uri, reader.schema)) {
+        return STATUS_OK;
+    }
+    while (status == STATUS_OK && (status = avro_reader_next(&reader, &entry)) == STATUS_OK) {
+        const struct avro_value *about = avro_field(&entry, ENTRY_FILE),
+                                *name = about == NULL ? NULL : avro_field(about, FILE_URI);
+        status = name == NULL ? STATUS_CORRUPT
+                 : avro_number(&entry, ENTRY_STATUS, -1) == ICEBERG_DELETED
+                     ? STATUS_OK
+                     : each(context, name->bytes);
+    }
+    return status == STATUS_NOT_FOUND ? STATUS_OK
+                                      : manifest_unreadable(status, uri, &reader, error);
+}
+
 /* ---- adding ---- */
 
 void manifest_add_entries(struct manifest_draft *draft, const struct iceberg_entries *entries)

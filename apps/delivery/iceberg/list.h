@@ -37,6 +37,7 @@ struct iceberg_list {
     size_t count, capacity;
     uint64_t equality_deletes; /* rows, in the files that it had */
     uint64_t added_bytes;
+    bool is_purged; /* by iceberg_list_upsert() without windows: the table has the same rows */
     struct arena arena;
 };
 void iceberg_list_release(struct iceberg_list *list);
@@ -49,6 +50,13 @@ NODISCARD enum status iceberg_list_read(struct iceberg_list *list, const char *u
 NODISCARD enum status iceberg_list_count(struct iceberg_list *list,
                                          const struct iceberg_snapshot *current,
                                          const struct iceberg_io *io, struct error *error);
+
+/* Calls `each` with the URI of every file that the manifest has, and does not record as removed. With
+ * `only_own`, for none unless Weir wrote the manifest, which then has only files that Weir wrote. */
+NODISCARD enum status iceberg_manifest_files(const char *uri, bool only_own,
+                                             const struct iceberg_io *io,
+                                             enum status (*each)(void *context, struct bytes uri),
+                                             void *context, struct error *error);
 
 /* Below, `snapshot` is the new one, with its id, parent_id and sequence_number. */
 
@@ -76,7 +84,8 @@ struct iceberg_upsert {
     const struct iceberg_files *const *files; /* of windows; a key's row is that of its last one */
     size_t count;
     struct iceberg_cache *cache;
-    bool may_rewrite; /* small and mostly deleted data files */
+    bool may_rewrite;    /* small and mostly deleted data files */
+    int64_t purges_upto; /* ... and those with any deleted row, up to this sequence number */
     const struct iceberg_io *io;
 };
 

@@ -160,7 +160,8 @@ static enum status add_live_file(struct upsert_run *run, struct live_manifest *m
         return status;
     }
     file.is_parquet = names_match(format->bytes, bytes_of_string("parquet"));
-    file.may_match = file.content == ICEBERG_DATA && locate_may_match(run, about);
+    file.may_match =
+        file.content == ICEBERG_DATA && run->in->count > 0 && locate_may_match(run, about);
     file.uri = (const char *)arena_copy(&run->arena, uri->bytes).data;
     file.partition = arena_copy(&run->arena, buf_bytes(&m->partition));
     if (m->listed.snapshot_id == run->in->snapshot->id) {

@@ -284,6 +284,14 @@ bool manifest_has_tag(const struct iceberg_layout *layout, const struct iceberg_
            strncmp(slash + 1, layout->tag, strlen(layout->tag)) == 0;
 }
 
+bool manifest_is_own(const char *uri, struct bytes schema)
+{
+    const char *slash = strrchr(uri, '/');
+    char tag[9];
+    (void)snprintf(tag, sizeof(tag), "%08x", crc32c(0, schema.data, schema.size));
+    return slash != NULL && strncmp(slash + 1, tag, strlen(tag)) == 0;
+}
+
 void manifest_begin(struct manifest_draft *draft, const struct iceberg_snapshot *snapshot)
 {
     const struct iceberg_layout *layout = draft->layout;

@@ -96,6 +96,8 @@ NODISCARD enum status files_store(const struct iceberg_writer *writer,
 
 /* Whether the manifest's name says that Weir wrote it with this layout. Its schema decides. */
 bool manifest_has_tag(const struct iceberg_layout *layout, const struct iceberg_manifest *manifest);
+/* Whether the name has the tag of the schema that the file has. */
+bool manifest_is_own(const char *uri, struct bytes schema);
 /* Of an entry that has a file. */
 bool manifest_has_equality_deletes(const struct avro_value *entry);
 

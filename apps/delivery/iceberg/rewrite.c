@@ -83,8 +83,9 @@ enum status rewrite_files(struct upsert_run *run, const struct live_partition *p
     for (size_t i = 0; i < partition->count[ICEBERG_DATA] && status == STATUS_OK; i++) {
         struct live_file *file = data[i];
         int tier = file_tier(file);
-        bool is_due =
-            3 * file->kept <= file->rows || (tier >= 0 && members[tier] >= REWRITE_FACTOR);
+        bool is_due = 3 * file->kept <= file->rows ||
+                      (tier >= 0 && members[tier] >= REWRITE_FACTOR) ||
+                      (file->kept < file->rows && file->sequence_number <= run->in->purges_upto);
         if (is_due && file->is_removable && !file->is_removed &&
             run->rewritten_bytes < REWRITE_BYTES_MAX) {
             status = copy_kept_rows(run, partition, file, &out);

@@ -81,9 +81,10 @@ void iceberg_list_summarize(const struct iceberg_list *list, const struct iceber
     uint64_t equality = list->equality_deletes + (by_position ? 0 : deletes[ICEBERG_ADDED].rows);
     uint64_t removals = data[ICEBERG_DELETED].files + deletes[ICEBERG_DELETED].files;
     json_string(summary, "operation",
-                deletes[ICEBERG_ADDED].files + removals == 0 ? "append"
-                : data[ICEBERG_ADDED].files == 0             ? "delete"
-                                                             : "overwrite");
+                list->is_purged                                ? "replace"
+                : deletes[ICEBERG_ADDED].files + removals == 0 ? "append"
+                : data[ICEBERG_ADDED].files == 0               ? "delete"
+                                                               : "overwrite");
     write_count(summary, "added-data-files", data[ICEBERG_ADDED].files);
     write_count(summary, "added-records", data[ICEBERG_ADDED].rows);
     write_count(summary, "added-files-size", list->added_bytes);

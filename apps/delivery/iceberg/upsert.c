@@ -42,7 +42,7 @@ static enum status change_partition(struct upsert_run *run, const struct live_pa
 {
     struct live_file *const *data = partition->of[ICEBERG_DATA];
     enum status status = STATUS_OK;
-    bool is_changed = false;
+    bool is_changed = run->in->purges_upto > 0 && partition->count[ICEBERG_DELETES] > 0;
     for (size_t i = 0; i < partition->count[ICEBERG_DATA] && status == STATUS_OK; i++) {
         status = locate_rows(run, data[i]);
         is_changed |= data[i]->fresh != NULL || data[i]->window > 0;
@@ -127,6 +127,7 @@ enum status iceberg_list_upsert(struct iceberg_list *list, const struct iceberg_
                              .error = &why,
                              .arena.limit = UPSERT_BYTES_MAX,
                              .bitmaps.limit = UPSERT_BYTES_MAX};
+    list->is_purged = upsert->count == 0;
     cache_begin(upsert->cache, cache_subject(writer));
     enum status status = iceberg_list_add(list, writer, upsert->snapshot, upsert->files,
                                           upsert->count, upsert->io, &why);

@@ -221,7 +221,9 @@ static void *run(void *context)
             results_prepare(lane);
             (void)pthread_mutex_lock(&lane->lock);
         }
-        bool watches = lane->newest->spec.into[0] != '\0' && !atomic_load(&lane->stop);
+        const struct spec *spec = &lane->newest->spec;
+        bool watches =
+            (spec->into[0] != '\0' || spec->table[0] != '\0') && !atomic_load(&lane->stop);
         if (watches && clock_steady_ms() >= lane->watch_due_ms) {
             lane_watch_target(lane, sink);
         }

@@ -43,8 +43,8 @@ struct destination {
     /* In the place of progress_refuse(), for `count` records from parcel->first on. NO_MEMORY. */
     enum status (*give_up)(const struct parcel *parcel, size_t count, const char *why,
                            struct receipt *receipt);
-    /* Every few seconds between windows: delivers again what the target has lost. Tells the lane its
-     * trouble. */
+    /* Every few seconds between windows: delivers again what the target has lost, and tells the lane its
+     * trouble; or maintains the table. */
     void (*watch)(const struct destination_trial *with, struct lane *lane);
     void (*free_staged)(void *staged); /* of progress.staged, which may be NULL */
 };

@@ -16,6 +16,9 @@ enum {
     GATHER_STEP_MS = 10,
     STOP_CHECK_MS = 100,
     REDRIVE_MARKS_KEPT = 100,
+    UPKEEP_FIRST_MS = 20 * 1000,
+    UPKEEP_EVERY_MS = 60 * 60 * 1000,
+    UPKEEP_AFTER_CONFLICT_MS = 60 * 1000,
     CACHE_PART = 4, /* of the worker's memory, which the caches of all tables take beside it */
 };
 
@@ -287,4 +290,27 @@ void committer_submit(const struct sending *s, const struct catalog *catalog,
     if (!own.is_done) {
         window->status = error_set(&window->error, STATUS_CANCELLED, "the shard's lease has ended");
     }
+}
+
+bool committer_begin_upkeep(struct delivery *delivery)
+{
+    struct committer *c = &delivery->committer;
+    (void)pthread_mutex_lock(&delivery->lock);
+    c->upkeep_ms = c->upkeep_ms != 0 ? c->upkeep_ms : clock_steady_ms() + UPKEEP_FIRST_MS;
+    bool begins = !c->is_busy && clock_steady_ms() >= c->upkeep_ms;
+    c->is_busy |= begins;
+    (void)pthread_mutex_unlock(&delivery->lock);
+    return begins;
+}
+
+void committer_end_upkeep(struct delivery *delivery, enum status status)
+{
+    struct committer *c = &delivery->committer;
+    (void)pthread_mutex_lock(&delivery->lock);
+    c->upkeep_ms = clock_steady_ms() + (status == STATUS_MORE    ? 0
+                                        : status == STATUS_STALE ? UPKEEP_AFTER_CONFLICT_MS
+                                                                 : UPKEEP_EVERY_MS);
+    c->is_busy = false;
+    (void)pthread_cond_broadcast(&c->changed);
+    (void)pthread_mutex_unlock(&delivery->lock);
 }

@@ -18,3 +18,8 @@ void committer_unlock(const struct transfer *transfer);
 /* Sets the window's result, as commit_run(). Blocks. */
 void committer_submit(const struct sending *s, const struct catalog *catalog,
                       struct commit_window *window);
+
+/* Whether the table's upkeep is due, and no lane commits. Then none does until committer_end_upkeep(),
+ * which takes what upkeep_run() has said. */
+bool committer_begin_upkeep(struct delivery *delivery);
+void committer_end_upkeep(struct delivery *delivery, enum status status);

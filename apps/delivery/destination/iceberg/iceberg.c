@@ -10,6 +10,7 @@
 #include "base/cleanup.h"
 #include "base/clock.h"
 #include "base/random.h"
+#include "base/trace.h"
 #include "lib/delivery/spec/usable.h"
 
 enum {
@@ -389,6 +390,33 @@ static enum status iceberg_commit(const struct sending *s, const struct place *p
     return window.status == STATUS_TOO_LARGE ? STATUS_INVALID : window.status;
 }
 
+static void iceberg_watch(const struct destination_trial *with, struct lane *lane)
+{
+    struct committer *c = &lane->delivery->committer;
+    if (!committer_begin_upkeep(lane->delivery)) {
+        return;
+    }
+    AUTO(open_table_release) struct open_table table = {.plan = with->plan};
+    struct iceberg_writer *writer = NULL;
+    struct error error = {0};
+    enum status status = find_catalog(with->worker, with->sink, with->place, &table, &error);
+    table.catalog.loads_all = true;
+    status = status == STATUS_OK ? catalog_load(&table.catalog, &table.metadata, &error) : status;
+    if (status == STATUS_OK) {
+        status_ignore(make_writer(&table, &writer, &error), "snapshots expire without one");
+        const struct upkeep_step step = {&table.catalog, &table.metadata, writer, &c->cache,
+                                         &c->backlog};
+        status = upkeep_run(&c->upkeep, &step, &error);
+        if (status != STATUS_OK && status != STATUS_MORE && status != STATUS_STALE) {
+            trace(TRACE_WARNING, "delivery",
+                  "cannot remove deleted rows and old snapshots of %s: %s", table.catalog.table,
+                  error.text);
+        }
+    }
+    iceberg_writer_free(writer);
+    committer_end_upkeep(lane->delivery, status);
+}
+
 /* ---- trials ---- */
 
 /* Writes and deletes a file in this directory. */
@@ -488,4 +516,5 @@ const struct destination iceberg_destination = {.failure_type = FAILED_ICEBERG,
                                                 .try = iceberg_try,
                                                 .send = iceberg_stage,
                                                 .commit = iceberg_commit,
+                                                .watch = iceberg_watch,
                                                 .free_staged = iceberg_staged_free};

@@ -56,11 +56,21 @@ static void assert_expired(struct history h, int64_t first, size_t count)
 
 TEST(the_defaults_keep_between_100_and_1000_snapshots)
 {
-    assert_expired((struct history){109, HOUR, .properties = OWN}, 0, 0);
+    assert_expired((struct history){100, HOUR, .properties = OWN}, 0, 0);
     assert_expired((struct history){110, HOUR, .properties = OWN}, 1, 10);
     assert_expired((struct history){400, HOUR / 60, .properties = OWN}, 1, 40);
     assert_expired((struct history){1020, SECOND, .properties = OWN}, 1, 20);
     assert_expired((struct history){2000, SECOND, .properties = OWN}, 1, EXPIRE_BATCH_MAX);
+}
+
+TEST(the_default_count_keeps_a_snapshot_for_a_week_after_it_was_replaced)
+{
+    assert_expired((struct history){10, 24 * HOUR, .properties = OWN}, 1, 2);
+    assert_expired((struct history){2, 30 * 24 * (int64_t)HOUR, .properties = OWN}, 0, 0);
+    assert_expired(
+        (struct history){10, 24 * HOUR,
+                         .properties = OWN ",\"history.expire.min-snapshots-to-keep\":\"10\""},
+        0, 0);
 }
 
 TEST(properties_keep_more)
