@@ -1,6 +1,7 @@
 """Deleted streams, and deleted or purged queues, come back from the archive. A drill shows an earlier time."""
 import json
 import pathlib
+import re
 import secrets
 import time
 from datetime import UTC, datetime, timedelta
@@ -203,13 +204,20 @@ def test_tuesdays_mistakes_are_undone_on_friday(archive, set_clocks):  # noqa: F
         cluster.run("weirctl", *words.split())
     wait_states(archive, 2)
     tuesday_ms = states(archive)[0]["time_ms"]
+
+    def of_tuesday(kind):
+        """Their times and indexes."""
+        found = (re.search(rf"/{kind}/(\d+)-(\d+)", name) for name in archive.store.sizes(PREFIX))
+        return sorted((int(match[1]), int(match[2])) for match in found if match and int(match[1]) <= tuesday_ms + HOUR_MS)
+    first = of_tuesday("state")[0]
+    its_cuts = [cut for cut in of_tuesday("cuts") if cut[0] >= first[0] and cut[1] <= first[1]]
+    print("the first state and its cuts:", first, its_cuts)
     set_clocks("+72h")
     wait_hours_ahead(archive, 72)
     for command in "term", "start":  # it sweeps when it starts
         cluster.local(command, "archivist-1")
-    archive.wait("Tuesday's states are thinned", lambda: 1 <= sum(row["time_ms"] <= tuesday_ms for row in states(archive)) <= 2)
-    archive.wait("and its cuts", lambda: 1 <= sum("/cuts/1" in name and int(name.split("/")[-1][:13]) <= tuesday_ms + HOUR_MS
-                                                  for name in archive.store.sizes(PREFIX)) <= 2)
+    archive.wait("Tuesday's states are thinned", lambda: 1 <= len(of_tuesday("state")) <= 2 and of_tuesday("state")[0] == first)
+    archive.wait("and its cuts", lambda: len(of_tuesday("cuts")) <= 2 and set(its_cuts[:1]) <= set(of_tuesday("cuts")))
 
     for name in "broker-1", "broker-2", "broker-3":  # a new leader lets nothing expire either
         set_clocks("+72h", while_down=[name])
