@@ -211,7 +211,6 @@ def test_tuesdays_mistakes_are_undone_on_friday(archive, set_clocks):  # noqa: F
         return sorted((int(match[1]), int(match[2])) for match in found if match and int(match[1]) <= tuesday_ms + HOUR_MS)
     first = of_tuesday("state")[0]
     its_cuts = [cut for cut in of_tuesday("cuts") if cut[0] >= first[0] and cut[1] <= first[1]]
-    print("the first state and its cuts:", first, its_cuts)
     set_clocks("+72h")
     wait_hours_ahead(archive, 72)
     for command in "term", "start":  # it sweeps when it starts
