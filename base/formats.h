@@ -38,9 +38,9 @@ enum format_role {
     X(FRAME, "frame", 1, 1, FORMAT_OF_ALL)                                                         \
     /* Batches, on the wire and in segments (proto/wire/batch.h). With it goes `directory`: an   \
      * older broker must not take what it cannot read for damage. */ \
-    X(BATCH, "batch", 3, 1, FORMAT_OF_BROKERS)                                                     \
+    X(BATCH, "batch", 4, 1, FORMAT_OF_BROKERS)                                                     \
     /* A broker's data directory as a whole (broker/storage/log/identity.h). */                    \
-    X(DIRECTORY, "directory", 5, 1, FORMAT_OF_BROKERS)                                             \
+    X(DIRECTORY, "directory", 6, 1, FORMAT_OF_BROKERS)                                             \
     X(JOURNAL, "journal", 2, 2, FORMAT_OF_BROKERS)                                                 \
     /* The index of a segment: made anew from the segment when it is of another version. */        \
     X(INDEX, "index", 2, 1, FORMAT_OF_BROKERS)                                                     \
@@ -55,7 +55,9 @@ enum format_role {
     /* Batches in place of records that were given up (proto/wire/filler.h). */                    \
     X(FILLER, "filler", 1, 1, FORMAT_OF_BROKERS)                                                   \
     /* Snapshots for deduplication (broker/stream/shard/producer_snapshot.c). */                   \
-    X(PRODUCERS, "producers", 4, 1, FORMAT_OF_BROKERS)                                             \
+    X(PRODUCERS, "producers", 5, 1, FORMAT_OF_BROKERS)                                             \
+    /* The chunks and directories of compacted shards (broker/stream/compaction/base.h). */        \
+    X(BASE, "base", 1, 1, FORMAT_OF_BROKERS)                                                       \
     /* Records of queues (broker/queue/core). A header has the version needed to read it: 1. */    \
     X(LEDGER, "ledger", 2, 1, FORMAT_OF_BROKERS)                                                   \
     /* The records in streams of topics (proto/schema/topic.proto). */                             \

@@ -63,7 +63,9 @@ LAYERS = {
     "broker/storage/log": "proto/wire broker/storage/disk broker/storage/journal broker/replica",
     "broker/storage/disks": "lib/identity proto/schema broker/storage/disk broker/storage/log",
     "broker/stream/shard": "proto/route proto/wire lib/archive proto/codec broker/storage/crypt broker/storage/log broker/replica",
-    "broker/stream/api": "lib/archive lib/kafka_batch lib/iam/rights proto/wire proto/codec proto/net proto/schema broker/storage/crypt broker/stream/history "
+    "broker/stream/compaction": "lib/kafka_batch lib/kafka_topic proto/wire proto/codec",
+    "broker/stream/api": "broker/stream/compaction lib/kafka_topic "
+                         "lib/archive lib/kafka_batch lib/iam/rights proto/wire proto/codec proto/net proto/schema broker/storage/crypt broker/stream/history "
                          "proto/route broker/stream/quota broker/stream/route broker/stream/shard",
     "broker/stream/route": "broker/stream/shard proto/net proto/route proto/schema",
     "broker/stream/history": "lib/usage proto/schema",
@@ -199,7 +201,8 @@ PUBLIC = ("lib/serde/framed.h", "lib/serde/resolve.h", "lib/serde/value.h", "lib
           "client/admin/app_group.h", "client/admin/stream_key.h", "client/admin/stream_history.h", "client/consumer/memo.h", "lib/function/attempt.h",
           "client/admin/audit.h", "client/admin/token.h", "client/admin/whole.h", "client/admin/kafka_groups.h", "lib/team/stream_limits.h",
           "broker/stream/api/ordered.h", "broker/stream/shard/ordinals.h",
-          "broker/stream/shard/floor.h", "client/admin/trim.h", "client/queue/by_id.h",
+          "broker/stream/shard/floor.h", "broker/stream/shard/base.h", "broker/stream/api/compactor.h",
+          *(f"broker/stream/compaction/{name}.h" for name in ("base", "pass", "plan")), "client/admin/trim.h", "client/queue/by_id.h",
           "client/admin/empty_shard.h", "client/admin/undo.h", "controller/gateway/key_pairs.h",
           "controller/gateway/verifiers.h",
           "controller/core/election/backlog.h",
@@ -219,7 +222,7 @@ PUBLIC = ("lib/serde/framed.h", "lib/serde/resolve.h", "lib/serde/value.h", "lib
           "apps/delivery/destination/list.h", "apps/delivery/redrive/redrives.h", "apps/delivery/catalog/commit.h")
 PURE = ("apps/analytics/exchange/", "apps/analytics/schedule/", "apps/archivist/core/", "apps/delivery/window/", "apps/topics/fanout/",
         "apps/analytics/live/phase", "apps/delivery/iceberg/", "apps/worker/probes", "lib/identity/", "lib/risk/", "lib/usage/", "lib/team/",
-        "broker/kafka/wire/", "broker/stream/quota/", "lib/kafka_topic/",
+        "broker/kafka/wire/", "broker/stream/compaction/", "broker/stream/quota/", "lib/kafka_topic/",
         "broker/cluster/health/", "broker/queue/core/", "broker/replica/", "broker/stream/history/", "broker/stream/shard/payload_cache",
         "controller/core/", "lib/access/", "lib/archive/", "lib/dynamodb/", "lib/flow/", "lib/iam/", "proto/rpc/", "proto/wire/")
 # Who may ask the policies directly.

@@ -7,6 +7,7 @@
 #include "broker/cluster/repair/retention.h"
 #include "broker/server/server_internal.h"
 #include "broker/server/traffic.h"
+#include "broker/stream/api/compactor.h"
 #include "broker/stream/shard/archive.h"
 #include "broker/stream/shard/due.h"
 
@@ -161,6 +162,7 @@ void group_housekeep(struct group *g)
                                   health_retention_ms(&g->health));
         g->retention_ms = soon ? 0 : (now(g) / RETENTION_EVERY_MS + 1) * RETENTION_EVERY_MS;
     }
+    compactor_run(g->compactor, group_controller(g));
     loads_run(&g->loads, now(g));
     faults_run(&g->faults, now(g));
     data_key_fetch_look(&g->data_keys, group_controller(g), false);
@@ -282,6 +284,12 @@ static enum status authorize_batches(void *context, const struct session_call *c
                          error);
 }
 
+static bool is_clock_confirmed(void *context, const struct shard *shard)
+{
+    const struct group *g = context;
+    return retention_clock_is_confirmed(shard, g->peers, health_retention_ms(&g->health));
+}
+
 static void on_key_timer(struct net_timer *timer)
 {
     struct group *g = CONTAINER_OF(timer, struct group, key_timer);
@@ -375,6 +383,8 @@ static bool open_parts(struct group *g)
         .third_copy_ms = (uint32_t)config->third_copy_wait_ms,
     };
     g->api = api_new(&api);
+    g->compactor = compactor_new(&(struct compactor_options){
+        .api = g->api, .is_clock_confirmed = is_clock_confirmed, .context = g});
     const struct scrub_options scrub = {.loop = l->net,
                                         .shards = g->shards,
                                         .route = l->view.route,
@@ -383,7 +393,7 @@ static bool open_parts(struct group *g)
                                         .data_dir = g->path,
                                         .period_ms = config->scrub_period_ms,
                                         .rate = server_share(s, config->scrub_rate)};
-    return g->peers != NULL && g->tips != NULL && g->api != NULL &&
+    return g->peers != NULL && g->tips != NULL && g->api != NULL && g->compactor != NULL &&
            mend_open(&g->mend, &scrub) == STATUS_OK &&
            (g->disk_watch = net_watch_open(l->net, store_event_fd(g->store), on_disk, g)) != NULL;
 }
@@ -467,6 +477,9 @@ void group_close(struct group *g)
 {
     mend_close(&g->mend);
     tips_close(g->tips);
+    if (g->compactor != NULL) {
+        compactor_close(g->compactor);
+    }
     if (g->api != NULL) {
         api_close(g->api);
     }
@@ -482,6 +495,7 @@ void group_close(struct group *g)
 void group_free(struct group *g)
 {
     shards_free(g->shards);
+    compactor_free(g->compactor);
     api_free(g->api);
     tips_free(g->tips);
     mend_free(&g->mend);

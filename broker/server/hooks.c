@@ -1,6 +1,7 @@
 /* What shards ask of their group. */
 
 #include "base/random.h"
+#include "base/stream_name.h"
 #include "broker/server/server_internal.h"
 #include "proto/schema/site_rules.h"
 #include "proto/schema/skipped.h"
@@ -31,6 +32,7 @@ static struct shard_retention hook_retention(void *context, uint64_t shard)
                                     .local_s = stream->attributes->archive_local_s,
                                     .since_ms = stream->attributes->archive_since_ms,
                                     .is_implied = stream->attributes->archive_is_implied,
+                                    .is_ledger = stream_is_ledger(stream->name),
                                     .is_unknown = may_have_archive &&
                                                   stream->attributes->archive_local_s == 0};
 }

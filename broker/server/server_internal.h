@@ -61,6 +61,7 @@ struct group {
     struct shards *shards;
     struct peers *peers;
     struct tips *tips;
+    struct compactor *compactor;
     struct orders orders;
     struct mend mend;
     struct api *api;

@@ -46,6 +46,7 @@ void reader_ask_push(struct weir_reader *reader)
     body.offset = reader->offset;
     body.id = push->id;
     body.details = reader->wants_details;
+    body.knows_gaps = true;
     body.credit = push->credit = reader->read_bytes;
     body.max_bytes = (uint32_t)max_u64(reader->read_bytes, READ_BYTES); /* the credit may grow */
     enum status status =

@@ -7,10 +7,8 @@
 #include "base/minmax.h"
 #include "client/reader/reader.h"
 
-enum {
-    LEADER_TRIES = 3,  /* then a follower is asked once */
-    STALE_MAP_S = 300, /* for how long the KPL may still aggregate for a shard's parent */
-};
+enum { LEADER_TRIES = 3 };  /* then a follower is asked once */
+enum { STALE_MAP_S = 300 }; /* for how long the KPL may still aggregate for a shard's parent */
 
 static const struct route_shard *shard_row(const struct weir_reader *reader)
 {
@@ -196,6 +194,7 @@ static void ask_read(struct weir_reader *reader)
     }
     read.uncounted = reader->uncounted;
     read.details = reader->wants_details;
+    read.knows_gaps = true;
     reader->is_long_poll = reader->caught_up && reader->polling && reader->failing_ms == 0;
     read.wait_ms = reader->is_long_poll ? LONG_POLL_MS : reader->confirm_after_ms;
     if (reader->is_long_poll || !ask_fetcher(reader, &read)) {

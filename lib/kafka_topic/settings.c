@@ -10,17 +10,22 @@
 #include "base/minmax.h"
 #include "lib/archive/row.h"
 
-#define POLICY    "cleanup.policy"
-#define ERASURE   "max.compaction.lag.ms"
-#define PLAIN     "max.decompressed.message.bytes"
-#define MESSAGE   "max.message.bytes"
-#define AFTER     "message.timestamp.after.max.ms"
-#define BEFORE    "message.timestamp.before.max.ms"
-#define APART     "message.timestamp.difference.max.ms"
-#define TIMESTAMP "message.timestamp.type"
-#define BY_SIZE   "retention.bytes"
-#define BY_TIME   "retention.ms"
-#define UNLIMITED "9223372036854775807"
+#define POLICY     "cleanup.policy"
+#define ERASURE    "max.compaction.lag.ms"
+#define PLAIN      "max.decompressed.message.bytes"
+#define MESSAGE    "max.message.bytes"
+#define AFTER      "message.timestamp.after.max.ms"
+#define BEFORE     "message.timestamp.before.max.ms"
+#define APART      "message.timestamp.difference.max.ms"
+#define TIMESTAMP  "message.timestamp.type"
+#define BY_SIZE    "retention.bytes"
+#define BY_TIME    "retention.ms"
+#define TOMBSTONES "delete.retention.ms"
+#define DIRTY      "min.cleanable.dirty.ratio"
+#define YOUNG      "min.compaction.lag.ms"
+#define ROLL_BYTES "segment.bytes"
+#define ROLL_MS    "segment.ms"
+#define UNLIMITED  "9223372036854775807"
 
 enum { HOUR_MS = 3600 * 1000, MIB = 1024 * 1024 };
 
@@ -39,7 +44,7 @@ const struct kafka_setting kafka_settings[] = {
     SETTING("compression.type", "compression.type", "producer", STRING,
             .choices = "producer, uncompressed, gzip, snappy, lz4, zstd"),
     SETTING("compression.zstd.level", NULL, "3", INT, .least = -131072, .most = 22),
-    SETTING("delete.retention.ms", "log.cleaner.delete.retention.ms", "86400000", LONG),
+    SETTING(TOMBSTONES, "log.cleaner.delete.retention.ms", "86400000", LONG),
     SETTING("errors.deadletterqueue.group.enable", NULL, "false", BOOLEAN),
     SETTING("file.delete.delay.ms", NULL, "60000", LONG),
     SETTING("flush.messages", NULL, "1", LONG, .least = 1),
@@ -59,8 +64,8 @@ const struct kafka_setting kafka_settings[] = {
     SETTING(APART, NULL, UNLIMITED, LONG),
     SETTING(TIMESTAMP, "log.message.timestamp.type", "CreateTime", STRING,
             .choices = "CreateTime, LogAppendTime"),
-    SETTING("min.cleanable.dirty.ratio", NULL, "0.5", DOUBLE),
-    SETTING("min.compaction.lag.ms", NULL, "0", LONG),
+    SETTING(DIRTY, NULL, "0.5", DOUBLE),
+    SETTING(YOUNG, NULL, "0", LONG),
     SETTING("min.insync.replicas", "min.insync.replicas", "2", INT, .least = 1),
     SETTING("preallocate", NULL, "false", BOOLEAN),
     SETTING("remote.copy.lag.bytes", NULL, "-1", LONG, .least = -1),
@@ -70,10 +75,10 @@ const struct kafka_setting kafka_settings[] = {
     SETTING("remote.storage.enable", NULL, "false", BOOLEAN),
     SETTING(BY_SIZE, "log.retention.bytes", "-1", LONG, .least = INT64_MIN),
     SETTING(BY_TIME, "log.retention.ms", "604800000", LONG, .least = -1),
-    SETTING("segment.bytes", "log.segment.bytes", "1073741824", INT, .least = 14),
+    SETTING(ROLL_BYTES, "log.segment.bytes", "1073741824", INT, .least = 14),
     SETTING("segment.index.bytes", NULL, "10485760", INT, .least = 4),
     SETTING("segment.jitter.ms", NULL, "0", LONG),
-    SETTING("segment.ms", "log.roll.ms", "604800000", LONG, .least = 1),
+    SETTING(ROLL_MS, "log.roll.ms", "604800000", LONG, .least = 1),
     SETTING("unclean.leader.election.enable", "unclean.leader.election.enable", "false", BOOLEAN),
 };
 /* clang-format on */
@@ -237,12 +242,48 @@ enum status kafka_change_check_erasure(const Weir__StreamAttributes *stream,
     const char *lag = value_after(stream, change, ERASURE);
     if (number_of(lag) != INT64_MAX &&
         kafka_list_has(value_after(stream, change, POLICY), bytes_of_string("compact"))) {
-        return error_set(error, STATUS_INVALID,
-                         "With cleanup.policy=compact, " ERASURE "=%.40s promises that old values "
-                         "are erased. Weir does not compact, so a tombstone erases nothing.",
-                         lag);
+        return error_set(
+            error, STATUS_INVALID,
+            "With cleanup.policy=compact, " ERASURE "=%.40s promises that old values "
+            "are erased. That begins when the cluster's upgrade is finished: see weirctl upgrade check.",
+            lag);
     }
     return STATUS_OK;
+}
+
+static const char *topic_value(const Weir__KafkaTopic *topic, const char *name)
+{
+    const char *value = find_value(topic->settings, topic->n_settings, name);
+    return value != NULL ? value : kafka_setting_find(bytes_of_string(name))->fallback;
+}
+
+struct kafka_compaction kafka_compaction_of(const Weir__KafkaTopic *topic)
+{
+    if (topic == NULL || !topic->compacts) {
+        return (struct kafka_compaction){0};
+    }
+    return (struct kafka_compaction){
+        .is_on = true,
+        .dirty_ratio = strtod(topic_value(topic, DIRTY), NULL),
+        .min_lag_ms = (uint64_t)number_of(topic_value(topic, YOUNG)),
+        .max_lag_ms = (uint64_t)number_of(topic_value(topic, ERASURE)),
+        .segment_ms = (uint64_t)number_of(topic_value(topic, ROLL_MS)),
+        .segment_bytes = (uint64_t)number_of(topic_value(topic, ROLL_BYTES)),
+        .delete_retention_ms = (uint64_t)number_of(topic_value(topic, TOMBSTONES))};
+}
+
+bool kafka_compaction_is_withheld(const Weir__KafkaTopic *topic)
+{
+    return topic != NULL && !topic->compacts &&
+           kafka_list_has(topic_value(topic, POLICY), bytes_of_string("compact"));
+}
+
+/* Setting cleanup.policy=compact again asks for nothing, because MirrorMaker repeats it. */
+static bool compacts_after(const Weir__StreamAttributes *stream, const Weir__KafkaChange *change)
+{
+    return kafka_list_has(value_after(stream, change, POLICY), bytes_of_string("compact")) &&
+           (!kafka_compaction_is_withheld(stream->kafka) || change->starts_compaction ||
+            number_of(value_after(stream, change, ERASURE)) != INT64_MAX);
 }
 
 struct kafka_admission kafka_admission_of(const Weir__KafkaTopic *topic)
@@ -294,6 +335,7 @@ struct kafka_effects kafka_effects_of(const Weir__StreamAttributes *stream, uint
         .max_message_bytes = (uint32_t)number_of(value_after(stream, change, MESSAGE)),
         .log_append_time = kafka_list_has(value_after(stream, change, TIMESTAMP),
                                           bytes_of_string("LogAppendTime")),
+        .compacts = compacts_after(stream, change),
         .keeps_all =
             !kafka_list_has(value_after(stream, change, POLICY), bytes_of_string("delete")),
     };

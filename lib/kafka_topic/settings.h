@@ -50,8 +50,8 @@ struct bytes kafka_list_take(struct bytes *list);
 
 /* INVALID, with the reason: a setting is unknown or named twice, or its value is malformed. */
 NODISCARD enum status kafka_change_check(const Weir__KafkaChange *change, struct error *error);
-/* INVALID, with the reason: after the change, the settings would promise an erasure that does not
- * happen. `stream` need not be a topic yet. */
+/* For a cluster whose upgrade is not finished, and which therefore compacts nothing. INVALID, with the
+ * reason: after the change, the settings would promise an erasure. `stream` need not be a topic yet. */
 NODISCARD enum status kafka_change_check_erasure(const Weir__StreamAttributes *stream,
                                                  const Weir__KafkaChange *change,
                                                  struct error *error);
@@ -64,10 +64,23 @@ struct kafka_admission {
 };
 struct kafka_admission kafka_admission_of(const Weir__KafkaTopic *topic);
 
+/* When a topic is compacted (docs/internals/compaction.md). */
+struct kafka_compaction {
+    bool is_on;
+    double dirty_ratio;
+    uint64_t min_lag_ms, max_lag_ms; /* a `max_lag_ms` of INT64_MAX: none */
+    uint64_t segment_ms, segment_bytes, delete_retention_ms;
+};
+/* `topic` may be NULL. */
+struct kafka_compaction kafka_compaction_of(const Weir__KafkaTopic *topic);
+/* Whether its cleanup.policy has "compact", but it keeps every record, as its release had promised. */
+bool kafka_compaction_is_withheld(const Weir__KafkaTopic *topic);
+
 /* What a stream is like after a change. */
 struct kafka_effects {
     uint32_t retention_hours, retention_mib, max_message_bytes;
     bool log_append_time, keeps_all;
+    bool compacts; /* if the upgrade is finished */
 };
 
 /* `stream` need not be a topic yet, and keeps records for `hours`. Its retention changes only if

@@ -1,2 +1,2 @@
 weir_protobuf_c(proto_schema common.proto disk.proto metadata.proto keyring.proto control.proto data.proto raft.proto moves.proto repair.proto risk.proto command.proto lease.proto process.proto life.proto locate.proto balance.proto service.proto table.proto team.proto definition.proto registry.proto rights.proto scram.proto event.proto history.proto identity.proto monitor.proto space.proto sns.proto flow.proto rejected.proto queue.proto queue_rows.proto queue_transfer.proto topic.proto escrow.proto archive.proto
-    upgrade.proto usage.proto kafka_groups.proto)
+    upgrade.proto usage.proto kafka_groups.proto compaction.proto)

@@ -88,8 +88,11 @@ static bool encryption_is_legal(const struct batch_header *h)
 {
     static const uint8_t none[BATCH_SALT_BYTES];
     if ((h->flags & BATCH_ENCRYPTED) != 0) {
-        return h->key_id != 0 && (h->flags & BATCH_CONTROL) == 0 &&
-               h->payload_bytes > BATCH_SEAL_BYTES;
+        return h->key_id != 0 && h->payload_bytes > BATCH_SEAL_BYTES &&
+               ((h->flags & BATCH_CONTROL) == 0 || h->control_type == BATCH_CHUNK);
+    }
+    if (h->control_type == BATCH_BASE) {
+        return true;
     }
     const size_t used = h->control_type == BATCH_FLOOR ? sizeof(uint64_t) : 0;
     return memcmp(h->key_salt + used, none, sizeof(none) - used) == 0;
@@ -115,6 +118,37 @@ static bool floor_is_legal(const struct batch_header *h)
            floor.ordinal <= h->ordinal_end && floor.control_before <= h->base_offset;
 }
 
+/* Where the fields of a BASE are in its token and salt, taken as one. */
+enum { AT_FIRST = 0, AT_CUT = 6, AT_DIRECTORY = 12, AT_NEXT_CUT = 18, AT_FIRST_ORDINAL = 24 };
+
+struct batch_base batch_base_of(const struct batch_header *h)
+{
+    CHECK(h->control_type == BATCH_BASE);
+    const uint64_t mask = BATCH_OFFSET_MAX - 1;
+    uint8_t fields[BATCH_TOKEN_BYTES + BATCH_SALT_BYTES];
+    memcpy(fields, h->dedup_token, BATCH_TOKEN_BYTES);
+    memcpy(fields + BATCH_TOKEN_BYTES, h->key_salt, BATCH_SALT_BYTES);
+    return (struct batch_base){.first = get_u64(fields + AT_FIRST) & mask,
+                               .first_ordinal = get_u64(fields + AT_FIRST_ORDINAL),
+                               .cut = get_u64(fields + AT_CUT) & mask,
+                               .directory = get_u64(fields + AT_DIRECTORY) & mask,
+                               .next_cut = get_u64(fields + AT_NEXT_CUT) & mask,
+                               .next_cut_s = h->producer_seq,
+                               .control_before = h->producer_epoch};
+}
+
+/* A BASE names only what lies before it. */
+static bool base_is_legal(const struct batch_header *h)
+{
+    if (h->control_type != BATCH_BASE) {
+        return true;
+    }
+    const struct batch_base base = batch_base_of(h);
+    return h->producer_id == 0 && base.first <= base.cut && base.cut <= base.directory &&
+           base.directory <= h->base_offset && base.next_cut <= batch_end(h) &&
+           base.control_before <= h->base_offset;
+}
+
 /* What a correct CRC cannot promise: a writer of another version, or a hostile one. */
 static bool fields_are_legal(const struct batch_header *h)
 {
@@ -123,15 +157,17 @@ static bool fields_are_legal(const struct batch_header *h)
                            ((h->flags & BATCH_ENCRYPTED) != 0 ? BATCH_SEAL_BYTES : 0) +
                            (h->codec == BATCH_CODEC_DETAILED ? BATCH_DETAILED_EXTRA : 0);
     if ((h->flags & ~(unsigned)(BATCH_CONTROL | BATCH_ENCRYPTED)) != 0 ||
-        h->control_type > BATCH_FLOOR || is_control != (h->control_type != BATCH_CONTROL_NONE)) {
+        h->control_type > BATCH_GAP || is_control != (h->control_type != BATCH_CONTROL_NONE)) {
         return false;
     }
-    uint32_t count_max = h->control_type == BATCH_LINEAGE ? BATCH_LINEAGE_OFFSETS
-                         : is_control                     ? 1
-                         : h->codec == BATCH_CODEC_KAFKA  ? BATCH_KAFKA_RECORDS_MAX
-                                                          : BATCH_RECORDS_MAX;
+    const bool is_range = h->control_type == BATCH_LINEAGE || h->control_type == BATCH_GAP;
+    uint32_t count_max = is_range                        ? BATCH_LINEAGE_OFFSETS
+                         : is_control                    ? 1
+                         : h->codec == BATCH_CODEC_KAFKA ? BATCH_KAFKA_RECORDS_MAX
+                                                         : BATCH_RECORDS_MAX;
     if (h->count == 0 || h->count > count_max || h->payload_bytes > payload_max ||
-        !encryption_is_legal(h) || !ordinals_are_legal(h) || !floor_is_legal(h)) {
+        !encryption_is_legal(h) || !ordinals_are_legal(h) || !floor_is_legal(h) ||
+        !base_is_legal(h)) {
         return false;
     }
     return h->base_offset <= BATCH_OFFSET_MAX - h->count && h->generation <= BATCH_GENERATION_MAX;
@@ -254,6 +290,15 @@ void batch_make_gap(uint64_t shard, uint64_t begin, uint64_t end, uint64_t appen
     batch_header_encode(out_header, out);
 }
 
+void batch_make_removed(uint64_t shard, uint64_t begin, uint64_t end, uint64_t append_ms,
+                        uint8_t out[BATCH_HEADER_BYTES + EPOCH_START_BYTES],
+                        struct batch_header *out_header)
+{
+    batch_make_gap(shard, begin, end, append_ms, out, out_header);
+    out_header->control_type = BATCH_GAP;
+    batch_header_encode(out_header, out);
+}
+
 void batch_make_epoch_start(const struct epoch_start *start, const struct batch_slot *slot,
                             uint8_t at[BATCH_HEADER_BYTES + EPOCH_START_BYTES],
                             struct batch_header *out)
@@ -278,10 +323,25 @@ void batch_make_epoch_start(const struct epoch_start *start, const struct batch_
     *out = h;
 }
 
+void batch_make_roll_for(const struct batch_header *h,
+                         uint8_t out[BATCH_HEADER_BYTES + EPOCH_START_BYTES])
+{
+    const struct epoch_start start = {.epoch = h->epoch, .time_ms = h->append_ms};
+    const struct batch_slot slot = {.shard = h->shard,
+                                    .base_offset = h->base_offset,
+                                    .append_ms = h->append_ms,
+                                    .epoch = h->epoch,
+                                    .generation = h->generation,
+                                    .before = batch_tally_of(h)};
+    struct batch_header roll;
+    batch_make_epoch_start(&start, &slot, out, &roll);
+}
+
 /* Completes a control batch whose payload is its append time. */
 static void make_timed(struct batch_header *h, const struct batch_slot *slot, uint8_t *at)
 {
-    static_assert((int)FLOOR_BYTES == (int)SEAL_BYTES, "both have this payload");
+    static_assert((int)FLOOR_BYTES == (int)SEAL_BYTES && (int)BASE_BYTES == (int)SEAL_BYTES,
+                  "all have this payload");
     uint8_t *payload = at + BATCH_HEADER_BYTES;
     put_u64(payload, slot->append_ms);
     h->payload_crc = crc32c(0, payload, SEAL_BYTES);
@@ -309,6 +369,24 @@ void batch_make_floor(const struct batch_floor *floor, const struct batch_slot *
     put_u64(out->key_salt, floor->newest_ms);
     make_timed(out, slot, at);
     CHECK(floor_is_legal(out));
+}
+
+void batch_make_base(const struct batch_base *base, const struct batch_slot *slot,
+                     uint8_t at[BATCH_HEADER_BYTES + BASE_BYTES], struct batch_header *out)
+{
+    *out = (struct batch_header){.control_type = BATCH_BASE,
+                                 .producer_seq = base->next_cut_s,
+                                 .producer_epoch = base->control_before};
+    uint8_t fields[BATCH_TOKEN_BYTES + BATCH_SALT_BYTES];
+    put_u64(fields + AT_FIRST, base->first); /* each takes the two high bytes of the one before */
+    put_u64(fields + AT_CUT, base->cut);
+    put_u64(fields + AT_DIRECTORY, base->directory);
+    put_u64(fields + AT_NEXT_CUT, base->next_cut);
+    put_u64(fields + AT_FIRST_ORDINAL, base->first_ordinal);
+    memcpy(out->dedup_token, fields, BATCH_TOKEN_BYTES);
+    memcpy(out->key_salt, fields + BATCH_TOKEN_BYTES, BATCH_SALT_BYTES);
+    make_timed(out, slot, at);
+    CHECK(base_is_legal(out));
 }
 
 enum status epoch_start_decode(struct bytes payload, struct epoch_start *out)

@@ -95,6 +95,11 @@ enum batch_control {
     BATCH_SEAL = 2,        /* the shard is closed: only control batches follow; payload below */
     BATCH_LINEAGE = 3,     /* EPOCH_START of a forced recovery: payload as there */
     BATCH_FLOOR = 4,       /* earlier records of a Kafka topic are deleted: see batch_floor below */
+    /* Of compaction (docs/internals/compaction.md). Readers get roll batches for the first three. */
+    BATCH_CHUNK = 5,     /* records that a pass has kept; it may be compressed and encrypted */
+    BATCH_DIRECTORY = 6, /* the index of a pass's chunks */
+    BATCH_BASE = 7,      /* which directory counts: see batch_base below */
+    BATCH_GAP = 8,       /* only in replies: offsets without a record, where nothing is lost */
 };
 
 /* A LINEAGE takes so many offsets: more than can have been lost. So no offset, and no sequence
@@ -145,6 +150,12 @@ static inline void batch_drop_ordinals(struct batch_header *h)
     h->has_ordinals = false;
     h->ordinals = 0;
     h->ordinal_end = h->created_max_ms = 0;
+}
+
+/* Whether it has a part of a base, and so may be large although it is a control batch. */
+static inline bool batch_is_base_part(const struct batch_header *h)
+{
+    return h->control_type == BATCH_CHUNK || h->control_type == BATCH_DIRECTORY;
 }
 
 /* What a log has counted up to the end of a batch. */
@@ -233,6 +244,9 @@ static inline size_t batch_record_bytes(const struct record *record)
  * with which the builder does not grow step by step. NO_MEMORY: the builder is as before. */
 NODISCARD enum status batch_builder_reserve(struct batch_builder *b, size_t bytes);
 
+/* Writes so many bytes. Its key and data are within the limits. */
+void record_encode(const struct record *record, uint8_t *at);
+
 /* INVALID    the key is empty
  * TOO_LARGE  the key or the record alone breaks a limit
  * BUSY       it does not fit this batch any more: finish it and start another
@@ -292,6 +306,23 @@ void batch_make_floor(const struct batch_floor *floor, const struct batch_slot *
                       uint8_t at[BATCH_HEADER_BYTES + FLOOR_BYTES], struct batch_header *out);
 struct batch_floor batch_floor_of(const struct batch_header *h);
 
+/* What a BASE says: the records of the offsets [first, cut) are those in the chunks of one directory.
+ * As of a FLOOR, all of it is in the header: four offsets of 48 bits and the ordinal in place of token
+ * and salt, `next_cut_s` in place of the producer's sequence number, and `control_before` in place of
+ * its epoch. The payload is as of a SEAL. */
+struct batch_base {
+    uint64_t first, first_ordinal; /* earlier records had expired or were deleted */
+    uint64_t cut;                  /* 0: no pass has finished yet */
+    uint64_t directory;            /* its offset, which is above `cut` */
+    uint64_t next_cut;             /* of the pass that has begun; 0: none has */
+    uint32_t next_cut_s;           /* the records below that arrived before this Unix time */
+    uint16_t control_before; /* at least so many offsets right before the BASE hold no record */
+};
+enum { BASE_BYTES = 8 };
+void batch_make_base(const struct batch_base *base, const struct batch_slot *slot,
+                     uint8_t at[BATCH_HEADER_BYTES + BASE_BYTES], struct batch_header *out);
+struct batch_base batch_base_of(const struct batch_header *h);
+
 /* CORRUPT: not EPOCH_START_BYTES long. The payload's CRC is the caller's (batch_decode()). */
 NODISCARD enum status epoch_start_decode(struct bytes payload, struct epoch_start *out);
 
@@ -300,3 +331,12 @@ NODISCARD enum status epoch_start_decode(struct bytes payload, struct epoch_star
 void batch_make_gap(uint64_t shard, uint64_t begin, uint64_t end, uint64_t append_ms,
                     uint8_t out[BATCH_HEADER_BYTES + EPOCH_START_BYTES],
                     struct batch_header *out_header);
+
+/* The same as a BATCH_GAP, which readers pass without a report. */
+void batch_make_removed(uint64_t shard, uint64_t begin, uint64_t end, uint64_t append_ms,
+                        uint8_t out[BATCH_HEADER_BYTES + EPOCH_START_BYTES],
+                        struct batch_header *out_header);
+
+/* A roll batch that readers get in place of this control batch, with its offset and ordinal. */
+void batch_make_roll_for(const struct batch_header *h,
+                         uint8_t out[BATCH_HEADER_BYTES + EPOCH_START_BYTES]);

@@ -72,6 +72,23 @@ enum status batch_builder_reserve(struct batch_builder *b, size_t bytes)
     return buf_reserve(&b->buf, wanted < most ? wanted : most);
 }
 
+void record_encode(const struct record *record, uint8_t *at)
+{
+    put_u32(at, (uint32_t)record->data.size);
+    put_u16(at + 4, (uint16_t)record->key.size);
+    at[6] = record->has_hash_key ? RECORD_HAS_HASH_KEY : 0;
+    at[7] = 0;
+    at += RECORD_HEADER_BYTES;
+    if (record->has_hash_key) {
+        hash_key_to_bytes(record->hash_key, at);
+        at += HASH_KEY_BYTES;
+    }
+    memcpy(at, record->key.data, record->key.size);
+    if (record->data.size > 0) {
+        memcpy(at + record->key.size, record->data.data, record->data.size);
+    }
+}
+
 enum status batch_builder_add(struct batch_builder *b, const struct record *record)
 {
     if (record->key.size == 0) {
@@ -91,20 +108,7 @@ enum status batch_builder_add(struct batch_builder *b, const struct record *reco
     if (status != STATUS_OK) {
         return status;
     }
-    uint8_t *at = b->buf.data + b->buf.size + header;
-    put_u32(at, (uint32_t)record->data.size);
-    put_u16(at + 4, (uint16_t)record->key.size);
-    at[6] = record->has_hash_key ? RECORD_HAS_HASH_KEY : 0;
-    at[7] = 0;
-    at += RECORD_HEADER_BYTES;
-    if (record->has_hash_key) {
-        hash_key_to_bytes(record->hash_key, at);
-        at += HASH_KEY_BYTES;
-    }
-    memcpy(at, record->key.data, record->key.size);
-    if (record->data.size > 0) {
-        memcpy(at + record->key.size, record->data.data, record->data.size);
-    }
+    record_encode(record, b->buf.data + b->buf.size + header);
     b->buf.size += header + bytes;
     b->count++;
     return STATUS_OK;

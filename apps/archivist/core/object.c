@@ -253,28 +253,37 @@ static void remove_producer(struct buf *producers, size_t at)
     memmove(producers->data + at, producers->data + at + BATCH_HEADER_BYTES, producers->size - at);
 }
 
-/* A FLOOR is the only header without a producer's ID. It comes first, and never expires. */
-static size_t floor_bytes(const struct buf *producers)
+/* The newest FLOOR and BASE are the only headers without a producer's ID. They come first, and never
+ * expire. */
+static size_t lasting_bytes(const struct buf *producers)
 {
-    return producers->size > 0 && get_u64(producers->data + PRODUCER_ID_AT) == 0
-               ? BATCH_HEADER_BYTES
-               : 0;
+    size_t at = 0;
+    while (at < producers->size && get_u64(producers->data + at + PRODUCER_ID_AT) == 0) {
+        at += BATCH_HEADER_BYTES;
+    }
+    return at;
 }
 
-static enum status note_floor(struct buf *producers, const uint8_t header[BATCH_HEADER_BYTES])
+static enum status note_lasting(struct buf *producers, const uint8_t header[BATCH_HEADER_BYTES])
 {
-    if (floor_bytes(producers) == 0) {
+    enum { CONTROL_TYPE_AT = 70 };
+    const size_t lasting = lasting_bytes(producers);
+    size_t at = 0;
+    while (at < lasting && producers->data[at + CONTROL_TYPE_AT] != header[CONTROL_TYPE_AT]) {
+        at += BATCH_HEADER_BYTES;
+    }
+    if (at == lasting) {
         if (producers->size >= (size_t)ARCHIVE_PRODUCERS_MAX * BATCH_HEADER_BYTES) {
-            remove_producer(producers, 0);
+            remove_producer(producers, at);
         }
         enum status status = buf_append(producers, header, BATCH_HEADER_BYTES);
         if (status != STATUS_OK) {
             return status;
         }
-        memmove(producers->data + BATCH_HEADER_BYTES, producers->data,
-                producers->size - BATCH_HEADER_BYTES);
+        memmove(producers->data + at + BATCH_HEADER_BYTES, producers->data + at,
+                producers->size - at - BATCH_HEADER_BYTES);
     }
-    memcpy(producers->data, header, BATCH_HEADER_BYTES);
+    memcpy(producers->data + at, header, BATCH_HEADER_BYTES);
     return STATUS_OK;
 }
 
@@ -299,8 +308,8 @@ enum status archive_head_note(struct archive_head *head, const struct batch_head
                               const uint8_t header[BATCH_HEADER_BYTES])
 {
     struct buf *all = &head->producers;
-    if (h->control_type == BATCH_FLOOR) {
-        return note_floor(all, header);
+    if (h->control_type == BATCH_FLOOR || h->control_type == BATCH_BASE) {
+        return note_lasting(all, header);
     }
     bool is_unnamed = archive_producer_is_unnamed(h->producer_id);
     if (h->producer_id == 0) {
@@ -320,7 +329,7 @@ enum status archive_head_note(struct archive_head *head, const struct batch_head
             return STATUS_OK;
         }
     }
-    const size_t oldest = floor_bytes(all);
+    const size_t oldest = lasting_bytes(all);
     while (all->size > oldest &&
            (all->size >= (size_t)ARCHIVE_PRODUCERS_MAX * BATCH_HEADER_BYTES ||
             get_u64(all->data + oldest + PRODUCER_MS_AT) + PRODUCER_KEPT_MS < h->append_ms)) {

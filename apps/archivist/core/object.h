@@ -151,7 +151,7 @@ struct archive_head {
     struct archive_start first;
     struct archive_tip tip;
     struct archive_node levels[ARCHIVE_LEVELS];
-    struct buf producers; /* batch headers, oldest first; before them, the newest FLOOR's */
+    struct buf producers; /* batch headers, oldest first; before them, the newest FLOOR and BASE */
 };
 
 /* Encoders append, and fail only with NO_MEMORY. Decoders return CORRUPT, UNSUPPORTED for a newer

@@ -5,6 +5,7 @@
 #include "base/stream_name.h"
 #include "base/trace.h"
 #include "broker/stream/shard/archive.h"
+#include "broker/stream/shard/base.h"
 #include "broker/stream/shard/due.h"
 #include "broker/stream/shard/floor.h"
 #include "proto/schema/archive_rules.h"
@@ -106,7 +107,7 @@ static void drop_before(struct shard *shard, uint64_t cutoff_ms, uint64_t limit,
 /* Nothing below `limit` is needed here (A7), so it has no pace. True: there is more to do soon. */
 static bool drop_unneeded(struct shard *shard, uint64_t cutoff_ms, uint64_t limit, const char *why)
 {
-    drop_before(shard, cutoff_ms, limit, why);
+    drop_before(shard, cutoff_ms, min_u64(limit, shard_base_keep_limit(shard)), why);
     if (shard_log_needs_roll(shard->log, cutoff_ms)) {
         /* Only if that lets the segment go. */
         return shard_log_records(shard->log, shard->commit, shard->seal_end).end <= limit &&
@@ -153,15 +154,18 @@ static bool drop_trimmed(struct shard *shard, const Weir__StreamAttributes *attr
 /* No clock is involved, so it needs neither a confirmation nor a pace. */
 static void drop_excess(struct shard *shard, const Weir__StreamAttributes *attributes)
 {
-    if (attributes->retention_mib == 0 || archive_forbids_size(attributes)) {
+    if (attributes->retention_mib == 0 || archive_forbids_size(attributes) ||
+        shard->is_compacting || !shard_knows_base(shard)) {
         return;
     }
     uint64_t bytes = (uint64_t)attributes->retention_mib << 20;
     uint64_t offset = shard_log_excess(shard->log, bytes, below_seal(shard, shard->commit));
-    if (offset > shard->log_start) {
+    /* A base goes as a whole, once the log is large enough without it. The compactor drops what lies
+     * below its cut. */
+    if (offset > max_u64(shard->log_start, shard_base(shard).directory)) {
         offset = shard_log_excess(shard->log, bytes, give_up_below(shard, attributes, offset));
     }
-    if (offset > shard->log_start) {
+    if (offset > max_u64(shard->log_start, shard_base(shard).directory)) {
         enum status status = shard_retain(shard, offset);
         trace(status == STATUS_OK ? TRACE_DEBUG : TRACE_WARNING, "retention",
               "shard %s: records below offset %llu exceed %u MiB: %s", SHARD_NAME(shard->id),

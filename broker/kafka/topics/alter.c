@@ -113,8 +113,7 @@ static void prepare(struct kafka_request *r, struct change *change,
             r, change, bad->value == NULL ? KAFKA_INVALID_REQUEST : KAFKA_INVALID_CONFIG,
             "Cannot change %.100s: a setting is set to a value or deleted, and only a list is appended to or subtracted from.",
             bad->name);
-    } else if (kafka_change_check(settings, &error) != STATUS_OK ||
-               kafka_change_check_erasure(stream->attributes, settings, &error) != STATUS_OK) {
+    } else if (kafka_change_check(settings, &error) != STATUS_OK) {
         (void)change_report(r, change, KAFKA_INVALID_CONFIG, "%s", error.text);
     } else {
         Weir__StreamControl *control = change_control(r, change, stream);

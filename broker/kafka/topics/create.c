@@ -71,9 +71,7 @@ static Weir__KafkaChange *read_settings(struct kafka_request *r, struct change *
         }
         change_add_setting(settings, config->name, config->value);
     }
-    const Weir__StreamAttributes fresh = WEIR__STREAM_ATTRIBUTES__INIT;
-    if (settings != NULL && (kafka_change_check(settings, &error) != STATUS_OK ||
-                             kafka_change_check_erasure(&fresh, settings, &error) != STATUS_OK)) {
+    if (settings != NULL && kafka_change_check(settings, &error) != STATUS_OK) {
         (void)change_report(r, change, KAFKA_INVALID_CONFIG, "%s", error.text);
         return NULL;
     }

@@ -101,8 +101,10 @@ enum status vault_seal(struct vault *vault, uint64_t now_ms, uint32_t oldest,
 {
     const uint8_t *key = NULL;
     struct batch_header sealed = *h;
-    enum status status = data_keys_newest(vault->keys, stream_of(h), now_ms, &sealed.key_id, &key);
-    if (status == STATUS_OK && sealed.key_id < oldest) {
+    enum status status =
+        h->key_id != 0 ? data_keys_find(vault->keys, stream_of(h), h->key_id, now_ms, &key)
+                       : data_keys_newest(vault->keys, stream_of(h), now_ms, &sealed.key_id, &key);
+    if (status == STATUS_OK && h->key_id == 0 && sealed.key_id < oldest) {
         status = STATUS_KEY_UNAVAILABLE;
     }
     if (status != STATUS_OK) {

@@ -38,7 +38,8 @@ bool vault_is_due(const struct vault *vault, uint32_t stream, uint32_t newest,
 /* Whether the stream's newest data key can be used now: OK, or a KEY_ status as of vault_seal(). */
 NODISCARD enum status vault_check(struct vault *vault, uint64_t now_ms, uint32_t stream);
 
-/* Encrypts a batch under its stream's newest data key, which must have version `oldest` at least.
+/* Encrypts a batch under its stream's newest data key, which must have version `oldest` at least,
+ * or under h->key_id if that is set.
  * *h has all of the leader's fields and the salt; it and *payload become what is stored; *payload is
  * borrowed until the next call of the vault. KEY_UNAVAILABLE (`want` was called) and the other KEY_
  * statuses, NO_MEMORY, INTERNAL. */

@@ -200,6 +200,19 @@ enum status store_require_floors(struct store *store)
     return require_format(store, DIRECTORY_WITH_FLOORS, &store->has_floors);
 }
 
+enum status store_require_bases(struct store *store)
+{
+    enum status status = require_format(store, DIRECTORY_WITH_BASES, &store->has_bases);
+    store->has_ordinals |= store->has_bases;
+    store->has_floors |= store->has_bases;
+    return status;
+}
+
+bool store_has_bases(const struct store *store)
+{
+    return store->has_bases;
+}
+
 bool store_has_floors(const struct store *store)
 {
     return store->has_floors;

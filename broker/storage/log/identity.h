@@ -16,7 +16,12 @@ enum { DIRECTORY_FORMAT = FORMAT_DIRECTORY, DIRECTORY_OLDEST = OLDEST_DIRECTORY 
 
 /* A directory gets the first of these when it is opened. The others come on demand, because they also
  * tell a broker that starts what it need not look for. */
-enum { DIRECTORY_PLAIN = 3, DIRECTORY_WITH_ORDINALS = 4, DIRECTORY_WITH_FLOORS = 5 };
+enum {
+    DIRECTORY_PLAIN = 3,
+    DIRECTORY_WITH_ORDINALS = 4,
+    DIRECTORY_WITH_FLOORS = 5,
+    DIRECTORY_WITH_BASES = 6
+};
 
 struct identity {
     uint32_t broker;

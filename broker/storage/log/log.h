@@ -117,6 +117,9 @@ bool store_has_ordinals(const struct store *store); /* false: no batch here is o
 /* The same pair for FLOOR batches. */
 NODISCARD enum status store_require_floors(struct store *store);
 bool store_has_floors(const struct store *store);
+/* The same pair for the batches of compaction. */
+NODISCARD enum status store_require_bases(struct store *store);
+bool store_has_bases(const struct store *store);
 
 /* Writes the cluster's id into the identity when it has none. WRONG_CLUSTER when it has another.
  * Blocks for a sync. */

@@ -234,6 +234,7 @@ struct store {
     int lock_fd, event_fd;
     bool has_ordinals; /* the directory's format allows batches of format 2 */
     bool has_floors;   /* ... and FLOOR batches */
+    bool has_bases;    /* ... and those of compaction */
     uint64_t refusals; /* as in struct store_status */
 
     struct idmap map;

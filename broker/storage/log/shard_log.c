@@ -234,7 +234,7 @@ enum status shard_log_append(struct shard_log *log, const struct batch_header *h
     CHECK(header->shard == log->journal.id);
     CHECK(header->base_offset == log->last.end);
     CHECK(header->prev_crc == log->last.crc);
-    bool control = (header->flags & BATCH_CONTROL) != 0;
+    bool control = (header->flags & BATCH_CONTROL) != 0 && !batch_is_base_part(header);
     enum status status = log->store->out != STATUS_OK  ? log->store->out
                          : !has_space(log) && !control ? STATUS_DISK_FULL
                                                        : STATUS_OK;
@@ -243,6 +243,9 @@ enum status shard_log_append(struct shard_log *log, const struct batch_header *h
     }
     if (status == STATUS_OK && header->control_type == BATCH_FLOOR) {
         status = store_require_floors(log->store);
+    }
+    if (status == STATUS_OK && header->control_type >= BATCH_CHUNK) {
+        status = store_require_bases(log->store);
     }
     struct append_plan plan;
     if (status == STATUS_OK) {

@@ -181,6 +181,7 @@ static enum status identify(struct store *store, struct error *error)
     }
     store->has_ordinals = identity.format >= DIRECTORY_WITH_ORDINALS;
     store->has_floors = identity.format >= DIRECTORY_WITH_FLOORS;
+    store->has_bases = identity.format >= DIRECTORY_WITH_BASES;
     uint64_t boot;
     status = disk_boot_read(store->disk, store->dir, &identity, &boot);
     if (status != STATUS_OK) {
@@ -539,7 +540,8 @@ enum status store_join_cluster(struct store *store, const uint8_t id[CLUSTER_ID_
         return error_set(error, STATUS_WRONG_CLUSTER,
                          "the data directory %s belongs to another cluster", store->dir);
     }
-    struct identity identity = {.format = store->has_floors     ? DIRECTORY_WITH_FLOORS
+    struct identity identity = {.format = store->has_bases      ? DIRECTORY_WITH_BASES
+                                          : store->has_floors   ? DIRECTORY_WITH_FLOORS
                                           : store->has_ordinals ? DIRECTORY_WITH_ORDINALS
                                                                 : DIRECTORY_PLAIN};
     identity.broker = store->info.broker;

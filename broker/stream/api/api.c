@@ -64,6 +64,9 @@ void api_free(struct api *api)
     kafka_coder_release(&api->kafka_coder);
     batch_builder_release(&api->converting);
     buf_release(&api->converted);
+    buf_release(&api->base.chunk.plain);
+    buf_release(&api->base.batches);
+    buf_release(&api->base.hidden);
     buf_release(&api->converting_details);
     free(api);
 }
@@ -143,6 +146,17 @@ struct shard *api_shard(struct api *api, struct session_call *call, uint64_t id)
                             (uint32_t)id, (uint32_t)(id >> 32));
     }
     return NULL;
+}
+
+struct session_call api_own_read(const struct api *api,
+                                 void (*on_reply)(struct session_call *call,
+                                                  const struct session_payload *payload,
+                                                  const struct error *error, const char *hint))
+{
+    return (struct session_call){.caller = {.role = RPC_ROLE_BROKER, .id = api->options.broker},
+                                 .method = RPC_READ,
+                                 .deadline_ms = UINT64_MAX,
+                                 .local = on_reply};
 }
 
 bool api_called(struct api *api, struct session_call *call)

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/minmax.h"
+#include "broker/stream/api/base_read.h"
 #include "broker/stream/api/expiry.h"
 #include "broker/stream/api/reply.h"
 
@@ -125,8 +126,11 @@ void api_refuse_unknown(struct api *api, struct session_call *call, const struct
 void api_read_trimmed(struct api *api, struct session_call *call, struct shard *shard,
                       const struct wish *wish)
 {
+    if (api_read_base(api, call, shard, wish)) {
+        return;
+    }
     const struct shard_retention retention = shard_retention(shard);
-    if (!wish->is_fetch && !retention.is_unknown) {
+    if (!wish->is_fetch && !wish->wants_parts && !retention.is_unknown) {
         api_note_passed(shard, wish->offset);
     }
     if (wish->is_fetch || (retention.local_s == 0 && !retention.is_unknown)) {

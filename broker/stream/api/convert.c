@@ -167,15 +167,13 @@ NODISCARD static enum status append_kafka(struct conversion *c, const struct bat
 
 NODISCARD static enum status append_roll(struct conversion *c, const struct batch_header *floor)
 {
-    const struct epoch_start start = {.epoch = floor->epoch, .time_ms = floor->append_ms};
-    const struct batch_slot slot = {.shard = floor->shard,
-                                    .base_offset = floor->base_offset,
-                                    .append_ms = floor->append_ms,
-                                    .epoch = floor->epoch,
-                                    .generation = floor->generation};
     uint8_t batch[BATCH_HEADER_BYTES + EPOCH_START_BYTES];
     struct batch_header h;
-    batch_make_epoch_start(&start, &slot, batch, &h);
+    batch_make_roll_for(floor, batch);
+    if (batch_header_decode(bytes_of(batch, sizeof(batch)), &h) != STATUS_OK) {
+        return STATUS_CORRUPT;
+    }
+    batch_drop_ordinals(&h);
     return append(c, h, bytes_of(batch + BATCH_HEADER_BYTES, EPOCH_START_BYTES));
 }
 

@@ -130,7 +130,8 @@ static bool on_deletion_batches(struct partition_read *read, const struct partit
     enum status status = has_last ? find_kept_offset(d, p, &h, payload, &offset) : STATUS_OK;
     if (status != STATUS_OK) {
         deletion_fail(d, status, status_text(status));
-    } else if (h.epoch >= p->topic_epoch && (has_last || d->follows_loss)) {
+    } else if (h.epoch >= p->topic_epoch &&
+               (has_last || d->follows_loss || shard_base(p->shard).cut != 0)) {
         append_floor(d, p->shard, offset, has_last ? h.append_ms : 0);
     } else {
         deletion_finish(d); /* the topic has no record below the ordinal */

@@ -163,6 +163,12 @@ NODISCARD static enum status copy_batches(struct fetch_item *item, const struct 
         if (h.ordinal_end <= copy->ordinal) {
             continue;
         }
+        /* Some clients hang on a batch without records, so they get none while a record follows. */
+        if (h.ordinals == 0 && h.control_type != BATCH_LINEAGE &&
+            h.ordinal_end < item->bounds.next) {
+            copy->ordinal = h.ordinal_end;
+            continue;
+        }
         size_t before = copy->out->size;
         bool has_other_key = item->key_id != 0 && h.key_id != 0 && h.key_id != item->key_id;
         status = has_other_key ? STATUS_BUSY : user_records_copy(coders, &h, payload, copy);
@@ -207,6 +213,7 @@ static void on_result(struct fetch_item *item, const struct fetch_result *result
         buf_pool_give(&item->records);
     }
     f->unused_reads += status == STATUS_BUSY && item->records.size == before;
+    const bool has_only_skipped = item->records.size == 0 && copy.ordinal > item->ordinal;
     item->ordinal = copy.ordinal;
     item->data_bytes += copy.data_bytes;
     item->count += copy.count;
@@ -214,7 +221,7 @@ static void on_result(struct fetch_item *item, const struct fetch_result *result
     *f->found_bytes += item->records.size - before;
     if (result->status != STATUS_OK || (status != STATUS_OK && status != STATUS_BUSY)) {
         fail(item, status);
-    } else if (item->ordinal < item->bounds.next) {
+    } else if (item->ordinal < item->bounds.next && !has_only_skipped) {
         fill(item);
     } else {
         item->phase = FETCH_READY;

@@ -99,7 +99,8 @@ static void finish(struct fetch_read *r, const struct fetch_result *result)
 
 /* ---- reading ---- */
 
-/* Of the first batch that ends above the ordinal. Only a loss may lie between the two. */
+/* Of the first batch that ends above the ordinal. Only a loss, or what compaction has removed, may lie
+ * between the two. */
 static bool is_retained(const struct fetch_read *r, const struct partition *p,
                         const struct batch_header *h)
 {
@@ -107,10 +108,14 @@ static bool is_retained(const struct fetch_read *r, const struct partition *p,
         h->ordinals > 0 && h->append_ms + API_EXPIRY_GRACE_MS < shard_horizon_ms(p->shard);
     bool is_above = batch_ordinal_begin(h) >= r->read.ordinal_end;
     if (r->read.skips_expired) {
-        return !has_expired && ordinal_is_first_ever(batch_ordinal_begin(h));
+        return !has_expired &&
+               ordinal_is_first_ever(r->read.is_base_whole ? r->read.first_ordinal
+                                                           : batch_ordinal_begin(h));
     }
+    const struct batch_base base = shard_base(p->shard);
+    bool is_removed = base.cut != 0 && r->read.ordinal_end > base.first_ordinal;
     return h->epoch >= p->topic_epoch && !has_expired &&
-           (!is_above || r->follows_loss || !r->read.is_archived);
+           (!is_above || r->follows_loss || is_removed || !r->read.is_archived);
 }
 
 static bool on_batches(struct partition_read *read, const struct partition *p,
@@ -122,7 +127,9 @@ static bool on_batches(struct partition_read *read, const struct partition *p,
     struct bytes payload;
     while (stored_batches_next(&rest, &h, &payload)) {
         r->follows_loss |= h.control_type == BATCH_LINEAGE;
-        if (h.ordinal_end >= read->ordinal_end) {
+        bool is_followed = h.ordinals == 0 && h.control_type != BATCH_LINEAGE &&
+                           h.ordinal_end < p->committed.ordinal_end;
+        if (h.ordinal_end >= read->ordinal_end && !(is_followed && shard_base(p->shard).cut != 0)) {
             enum status status = is_retained(r, p, &h) ? STATUS_OK : STATUS_EXPIRED;
             finish(r, &(struct fetch_result){.status = status, .batches = batches});
             return false;

@@ -72,6 +72,13 @@ struct api_partitions {
     uint64_t first_due_ms;     /* of the next; UINT64_MAX while one is under way */
 };
 
+/* The chunk of a base that was read last, decrypted and decompressed. Empty: it is lost. */
+struct api_chunk {
+    uint64_t shard, offset, until_ms;
+    uint32_t epoch, key_id;
+    struct buf plain;
+};
+
 struct api {
     struct api_options options;
     bool closing;
@@ -104,6 +111,12 @@ struct api {
     struct buf converting_details;   /* ... its records' details, ... */
     struct buf converted;            /* ... and all of a reply */
 
+    struct { /* base_read.c */
+        struct api_chunk chunk;
+        struct buf batches, hidden; /* of one reply from a base, and of one from the log */
+        struct bytes hidden_piece;
+    } base;
+
     /* Of one reply from the tail. */
     struct log_batch batches[API_TAIL_BATCHES];
     struct bytes pieces[API_TAIL_BATCHES];
@@ -116,6 +129,12 @@ struct shard *api_shard(struct api *api, struct session_call *call, uint64_t id)
 /* Answers with the leader's name as hint, where that helps. */
 void api_refuse(struct api *api, struct session_call *call, uint64_t shard, enum status status,
                 const char *text);
+
+/* A READ that the broker makes of itself. */
+struct session_call api_own_read(const struct api *api,
+                                 void (*on_reply)(struct session_call *call,
+                                                  const struct session_payload *payload,
+                                                  const struct error *error, const char *hint));
 
 /* archived.c: the call is about what lies below the log start, and the stream may be archived. */
 void api_refuse_unknown(struct api *api, struct session_call *call, const struct shard *shard);

@@ -6,6 +6,7 @@
 #include "base/minmax.h"
 #include "broker/stream/api/fetch_read.h"
 #include "broker/stream/shard/floor.h"
+#include "proto/schema/compaction.pb-c.h"
 #include "proto/schema/locate.pb-c.h"
 
 void link_call_start(struct api *api, struct link_call *call, uint64_t shard,
@@ -96,11 +97,11 @@ struct link_reading {
     struct api *api;
     struct session_call *call;
     struct fetch_item item;
+    Weir__CompactedLink reply; /* empty unless it is for compaction */
 };
 
 static void on_link_read(struct fetch_item *item, const struct fetch_result *result)
 {
-    static const Weir__Empty empty = WEIR__EMPTY__INIT;
     struct link_reading *reading = CONTAINER_OF(item, struct link_reading, item);
     const struct stored_batches *batches = &result->batches;
     struct shard *shard =
@@ -121,7 +122,7 @@ static void on_link_read(struct fetch_item *item, const struct fetch_result *res
     shard_note_read(shard, &last);
     bool is_kept = batches->first.size > 0;
     session_reply(reading->call,
-                  (struct session_payload){.body = &empty.base,
+                  (struct session_payload){.body = &reading->reply.base,
                                            .pieces = is_kept ? &batches->first : batches->more,
                                            .piece_count = is_kept ? 1 : batches->more_count});
     free(reading);
@@ -134,11 +135,19 @@ void api_read_link(struct api *api, struct session_call *call)
         session_reply_error(call, STATUS_INVALID, NULL, "READ_LINK: the message cannot be decoded");
         return;
     }
-    if (api_shard(api, call, in->shard) != NULL) {
+    const struct shard *shard = api_shard(api, call, in->shard);
+    Weir__CompactedLink reply = WEIR__COMPACTED_LINK__INIT;
+    reply.ordinal_end = shard != NULL && in->for_compaction ? shard->compacted_ordinal : 0;
+    if (shard != NULL && in->for_compaction &&
+        (in->max_bytes == 0 || in->ordinal >= reply.ordinal_end)) {
+        session_reply(call, (struct session_payload){.body = &reply.base});
+    } else if (shard != NULL) {
         struct link_reading *reading = malloc(sizeof(*reading));
         if (reading != NULL) {
-            *reading = (struct link_reading){
-                .api = api, .call = call, .item = {.shard = in->shard, .ordinal = in->ordinal}};
+            *reading = (struct link_reading){.api = api,
+                                             .call = call,
+                                             .item = {.shard = in->shard, .ordinal = in->ordinal},
+                                             .reply = reply};
         }
         const struct fetch_place place = {in->shard, min_u64(in->ordinal, INT64_MAX)};
         uint32_t max_bytes = (uint32_t)min_u64(in->max_bytes, API_READ_BYTES_MAX);

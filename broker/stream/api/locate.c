@@ -39,6 +39,9 @@ static void refuse(struct locating *l, enum status status, const char *text)
 
 static void reply(struct locating *l)
 {
+    if (l->request.by == BY(FIRST) && l->read.is_base_whole) { /* C5 */
+        l->best.ordinal = l->read.first_ordinal;
+    }
     session_reply(l->call, (struct session_payload){.body = &l->best.base});
     free(l);
 }

@@ -190,11 +190,7 @@ static void on_reply(struct session_call *call, const struct session_payload *pa
 
 static struct session_call *begin_call(struct partition_read *read)
 {
-    read->call =
-        (struct session_call){.caller = {.role = RPC_ROLE_BROKER, .id = read->api->options.broker},
-                              .method = RPC_READ,
-                              .deadline_ms = UINT64_MAX,
-                              .local = on_reply};
+    read->call = api_own_read(read->api, on_reply);
     return &read->call;
 }
 
@@ -209,7 +205,7 @@ static void read_batches(struct partition_read *read, struct shard *shard)
                               .max_bytes = (uint32_t)min_u64(read->max_bytes, API_READ_BYTES_MAX),
                               .uncounted = true,
                               .is_stored = true};
-    read->is_slow |= read->offset < shard->log_start;
+    read->is_slow |= max_u64(read->offset, shard_base(shard).cut) < shard->log_start;
     api_read_wish(read->api, begin_call(read), shard, &wish);
 }
 
@@ -237,6 +233,37 @@ static enum status on_found_archived(struct worker_read *worker,
     read->step = READ_BATCHES;
     advance(read);
     return STATUS_OK;
+}
+
+static void on_found_in_base(struct base_seek *seek, const struct error *error, const char *hint)
+{
+    (void)hint;
+    struct partition_read *read = CONTAINER_OF(seek, struct partition_read, seek);
+    if (error != NULL) {
+        retry_or_end(read, error->status, error->text);
+        return;
+    }
+    const struct shard *shard = shards_find(read->api->options.shards, read->shard);
+    read->is_base_whole = seek->is_whole;
+    read->first_ordinal = max_u64(shard_base(shard).first_ordinal, shard_deleted(shard).ordinal);
+    read->is_archived = seek->offset != 0;
+    read->offset = max_u64(read->offset, seek->offset);
+    const bool is_further = !seek->is_found && seek->offset < shard->log_start;
+    read->step =
+        is_further && shard_retention(shard).local_s != 0 ? READ_FIND_ARCHIVED : READ_BATCHES;
+    advance(read);
+}
+
+static void find_in_base(struct partition_read *read, const struct partition *p)
+{
+    read->seek = (struct base_seek){
+        .goal = {.ordinal_end = max_u64(read->ordinal_end, 1),
+                 .append_ms = read->skips_expired ? shard_horizon_ms(p->shard) : 0,
+                 .created_max_ms = read->created_ms,
+                 .epoch = p->topic_epoch},
+        .done = on_found_in_base};
+    read->is_slow |= shard_base(p->shard).cut < p->shard->log_start;
+    base_seek_start(read->api, read->shard, &read->seek);
 }
 
 static void find_archived(struct partition_read *read, const struct partition *p)
@@ -291,8 +318,9 @@ static void on_found(struct shard_lookup *l)
     read->local_start = l->offset;
     read->offset = is_archived ? read->offset : max_u64(read->offset, l->offset);
     read->step = read->step == READ_FIND && read->skips_expired ? READ_FIND_FIRST
-                 : is_archived                                  ? READ_FIND_ARCHIVED
-                                                                : READ_BATCHES;
+                 : !is_archived                                 ? READ_BATCHES
+                 : shard_base(l->shard).cut != 0                ? READ_FIND_IN_BASE
+                                                                : READ_FIND_ARCHIVED;
     advance(read);
 }
 
@@ -317,6 +345,8 @@ static void advance(struct partition_read *read)
         end(read, status);
     } else if (read->step == READ_BATCHES) {
         read_batches(read, p.shard);
+    } else if (read->step == READ_FIND_IN_BASE) {
+        find_in_base(read, &p);
     } else if (read->step == READ_FIND_ARCHIVED) {
         find_archived(read, &p);
     } else if (read->step == READ_FIND_FIRST) {

@@ -2,7 +2,7 @@
  * archive with the reads that follow. Private. */
 #pragma once
 
-#include "broker/stream/api/internal.h"
+#include "broker/stream/api/base_read.h"
 #include "broker/stream/api/partition.h"
 #include "broker/stream/shard/ordinals.h"
 #include "proto/route/kafka.h"
@@ -55,11 +55,16 @@ struct partition_read {
 
     bool is_slow;     /* it has gone to the archive, or has had to pause */
     bool is_archived; /* the search has ended there, perhaps at the archive's first batch */
+    /* It has searched a base of which nothing has expired. So the shard's first ordinal is this one, even
+     * if that record is removed. */
+    bool is_base_whole;
+    uint64_t first_ordinal;
 
     /* Private. */
-    enum { READ_FIND, READ_FIND_FIRST, READ_FIND_ARCHIVED, READ_BATCHES } step;
+    enum { READ_FIND, READ_FIND_FIRST, READ_FIND_IN_BASE, READ_FIND_ARCHIVED, READ_BATCHES } step;
     uint64_t local_start;
     struct shard_lookup lookup;
+    struct base_seek seek;
     struct session_call call;
     struct net_timer timer;
     struct list node; /* on api->partitions.pausing */

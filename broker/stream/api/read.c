@@ -6,6 +6,7 @@
 #include "base/buf_pool.h"
 #include "base/check.h"
 #include "base/minmax.h"
+#include "broker/stream/api/base_read.h"
 #include "broker/stream/api/expiry.h"
 #include "broker/stream/api/reply.h"
 #include "lib/archive/local.h"
@@ -353,7 +354,7 @@ static void serve(struct pending_read *p)
         refuse(p, STATUS_BUSY, API_GRANT_ENDED);
     } else if (p->wish.is_referred && p->wish.offset >= end_of(shard, &p->wish)) {
         refuse(p, STATUS_STALE, NOT_REFERABLE);
-    } else if (p->wish.offset < shard->log_start) {
+    } else if (api_is_beside_log(shard, &p->wish)) {
         call->cancelled = NULL;
         const struct wish wish = p->wish;
         recycle(p);
@@ -475,7 +476,7 @@ void api_read_wish(struct api *api, struct session_call *call, struct shard *sha
                    const struct wish *wish)
 {
     CHECK(wish->offset < shard->commit);
-    if (wish->offset < shard->log_start) {
+    if (api_is_beside_log(shard, wish)) {
         api_read_trimmed(api, call, shard, wish);
     } else {
         read_records(api, call, shard, wish);
@@ -548,7 +549,7 @@ static void read_request(struct api *api, struct session_call *call, struct shar
     }
     if (shard->role == REPLICA_HALTED) {
         api_refuse(api, call, shard->id, STATUS_CORRUPT, "this replica is halted");
-    } else if (request->offset < shard->log_start) {
+    } else if (api_is_beside_log(shard, &wish)) {
         api_read_trimmed(api, call, shard, &wish);
     } else if (request->offset >= shard->commit && !shard->sealed &&
                shards_are_out(api->options.shards)) {

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/minmax.h"
+#include "broker/stream/api/base_read.h"
 #include "broker/stream/api/expiry.h"
 #include "broker/stream/history/meter.h"
 #include "broker/stream/shard/archive.h"
@@ -87,6 +88,7 @@ struct wish api_wish_of(const struct session_call *call, const struct shard *sha
                         .tip = request->tip,
                         .uncounted = request->uncounted,
                         .wants_details = request->details,
+                        .knows_gaps = request->knows_gaps || call->caller.role == RPC_ROLE_BROKER,
                         .is_fetch = call->method == RPC_ARCHIVE_FETCH,
                         .is_encrypted_upload = request->is_encrypted_upload,
                         .is_native =
@@ -213,7 +215,7 @@ static bool has_plaintext(const struct read_result *result)
         struct bytes rest = result->pieces[i];
         struct batch_header h;
         while (batch_header_decode(rest, &h) == STATUS_OK && batch_bytes(&h) <= rest.size) {
-            if ((h.flags & (BATCH_CONTROL | BATCH_ENCRYPTED)) == 0) {
+            if (h.flags == 0 || (h.flags == BATCH_CONTROL && h.control_type == BATCH_CHUNK)) {
                 return true;
             }
             rest = bytes_of(rest.data + batch_bytes(&h), rest.size - batch_bytes(&h));
@@ -249,29 +251,35 @@ void api_reply_batches(struct api *api, struct session_call *call, struct shard 
     }
     /* Kafka's readers begin with a whole batch, and compare their ordinal with the floor. */
     if (api_reject_deleted(api, call, shard, wish->is_stored ? UINT64_MAX : wish->offset) ||
-        api_reject_expired(call, shard, result->pieces, result->piece_count)) {
+        (!wish->takes_expired &&
+         api_reject_expired(call, shard, result->pieces, result->piece_count))) {
         return;
     }
     struct read_result plain = *result;
     plain.is_confirmed = wish->is_confirmed;
+    if (api_hide_base(api, wish, &plain) != STATUS_OK) {
+        api_refuse(api, call, shard->id, STATUS_BUSY, status_text(STATUS_NO_MEMORY));
+        return;
+    }
     struct bytes opened;
     enum status status = api->options.vault == NULL
                              ? STATUS_UNSUPPORTED
                              : vault_open(api->options.vault, net_now_ms(api->options.loop),
-                                          result->pieces, result->piece_count, &opened);
+                                          plain.pieces, plain.piece_count, &opened);
     if (status == STATUS_OK) {
-        struct error denial;
-        if (api->options.authorize_batches(api->options.context, call, shard->id, &opened, 1,
-                                           &denial) != STATUS_OK) {
-            session_reply_error(call, denial.status, NULL, "%s", denial.text);
-            return;
-        }
         plain.pieces = &opened;
         plain.piece_count = 1;
     } else if (status != STATUS_UNSUPPORTED) { /* else nothing is encrypted */
         api_refuse(api, call, shard->id, status,
                    status == STATUS_CORRUPT ? "the encrypted records there have been tampered with"
                                             : status_text(status));
+        return;
+    }
+    struct error denial;
+    if ((status == STATUS_OK || plain.was_encrypted) &&
+        api->options.authorize_batches(api->options.context, call, shard->id, plain.pieces,
+                                       plain.piece_count, &denial) != STATUS_OK) {
+        session_reply_error(call, denial.status, NULL, "%s", denial.text);
         return;
     }
     status = api_convert(api, shard, wish, &plain);

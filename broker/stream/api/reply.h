@@ -14,7 +14,9 @@ struct wish {
     bool is_fetch;            /* ARCHIVE_FETCH */
     bool is_encrypted_upload; /* of a fetch: it may have plaintext */
     bool is_stored;           /* for Kafka's readers: batches are decrypted, but not converted */
-    bool wants_details;
+    bool wants_details, knows_gaps;
+    bool wants_parts;   /* with `is_stored`: the chunks and directories of a base, too */
+    bool takes_expired; /* it is no reader that has fallen behind */
     /* The leadership was confirmed when the read began. Waiting for the disk or for a turn does not
      * undo that: the reply still has all that was committed then. */
     bool is_confirmed;
@@ -28,6 +30,7 @@ struct read_result {
     uint64_t next_offset, last_ms; /* append time of the last batch */
     const struct log_read *read;   /* that brought it; NULL: not from segments */
     bool is_confirmed;             /* as in struct wish */
+    bool was_encrypted;            /* they come from a chunk that is decrypted already */
     struct {
         uint64_t end, bytes;    /* the archive has so many bytes from next_offset to its end */
         uint64_t gaps;          /* offsets without records from next_offset to the log start */
@@ -69,7 +72,7 @@ NODISCARD enum status api_convert(struct api *api, struct shard *shard, const st
 void api_read_wish(struct api *api, struct session_call *call, struct shard *shard,
                    const struct wish *wish);
 
-/* archived.c: answers a read below the log start, now or later. */
+/* archived.c: answers a read for which api_is_beside_log(), now or later. */
 void api_read_trimmed(struct api *api, struct session_call *call, struct shard *shard,
                       const struct wish *wish);
 

@@ -2,7 +2,9 @@
 #include <stdlib.h>
 
 #include "base/minmax.h"
+#include "broker/stream/api/base_read.h"
 #include "broker/stream/api/expiry.h"
+#include "broker/stream/shard/archive.h"
 #include "broker/stream/shard/floor.h"
 #include "lib/archive/local.h"
 
@@ -12,6 +14,7 @@ struct search {
     struct session_call *call;
     uint64_t shard, time_ms;
     uint64_t searched_end; /* a worker has said that nothing below is that recent */
+    uint64_t searched_cut; /* the same of the base with this cut */
     bool needs_tip;        /* only a leader may say that nothing is that recent */
 };
 
@@ -22,6 +25,11 @@ struct log_search {
 
 struct archive_search {
     struct worker_read read;
+    struct search search;
+};
+
+struct base_search {
+    struct base_seek seek;
     struct search search;
 };
 
@@ -67,6 +75,10 @@ static void confirm_tip(struct api *api, struct session_call *call, const struct
 static void reply_kept(struct session_call *call, const struct shard *shard, uint64_t offset)
 {
     uint64_t floor = shard_deleted(shard).offset;
+    if (offset < shard_base(shard).cut) {
+        reply(call, max_u64(offset, shard_first(shard)));
+        return;
+    }
     if (offset < shard->log_start && shard_retention(shard).local_s != 0) {
         reply(call, max_u64(offset, floor)); /* a read there finds out whether the archive has it */
         return;
@@ -168,6 +180,36 @@ static void search_archive(const struct search *search, const struct shard *shar
     workers_ask(&search->api->workers, &p->read, &message);
 }
 
+static void on_base_searched(struct base_seek *seek, const struct error *error, const char *hint)
+{
+    struct base_search *p = CONTAINER_OF(seek, struct base_search, seek);
+    struct search *search = &p->search;
+    struct shard *shard =
+        error == NULL ? api_shard(search->api, search->call, search->shard) : NULL;
+    search->searched_cut = seek->offset;
+    if (error != NULL) {
+        session_reply_error(search->call, error->status, hint, "%s", error->text);
+    } else if (shard != NULL && seek->is_found) {
+        reply_found(search->call, shard, seek->offset, NULL);
+    } else if (shard != NULL) {
+        search_log(search, shard);
+    }
+    free(p);
+}
+
+static void search_base(const struct search *search)
+{
+    struct base_search *p = malloc(sizeof(*p));
+    if (p == NULL) {
+        api_refuse(search->api, search->call, search->shard, STATUS_BUSY,
+                   status_text(STATUS_NO_MEMORY));
+        return;
+    }
+    *p = (struct base_search){.seek = {.goal.append_ms = search->time_ms, .done = on_base_searched},
+                              .search = *search};
+    base_seek_start(search->api, search->shard, &p->seek);
+}
+
 /* Searches again: the tip may have moved past records that were committed meanwhile. */
 static void on_search_confirmed(struct api *api, struct session_call *call, struct shard *shard,
                                 uint64_t time_ms, bool leads)
@@ -185,9 +227,13 @@ static void on_search_confirmed(struct api *api, struct session_call *call, stru
 static void finish_search(const struct search *search, const struct shard *shard, uint64_t offset,
                           uint64_t end)
 {
-    if (max_u64(search->searched_end, shard_deleted(shard).offset) < shard->log_start &&
-        shard_retention(shard).local_s != 0 &&
-        archive_must_seek(shard->log_start, offset > shard->log_start)) {
+    const uint64_t cut = shard_base(shard).cut;
+    if (cut > search->searched_cut && offset <= shard_above_base(shard)) {
+        search_base(search);
+    } else if (max_u64(max_u64(search->searched_end, cut), shard_deleted(shard).offset) <
+                   shard->log_start &&
+               shard_retention(shard).local_s != 0 &&
+               archive_must_seek(shard->log_start, offset > shard->log_start)) {
         search_archive(search, shard);
     } else if (offset >= end && search->needs_tip) {
         /* Nothing that recent here; a leader may know better. */
@@ -211,7 +257,7 @@ static void on_log_searched(struct log_seek *seek)
     if (seek->status != STATUS_OK || shard == NULL) {
         enum status status = seek->status != STATUS_OK ? seek->status : STATUS_NOT_FOUND;
         api_refuse(api, search->call, search->shard, status, status_text(status));
-    } else {
+    } else if (!api_reject_unknown_base(api, search->call, shard, 0)) {
         finish_search(search, shard, seek->offset, seek->end);
     }
     free(p);
@@ -277,18 +323,22 @@ static void list_archived_gaps(struct api *api, struct session_call *call,
 
 /* ---- the call ---- */
 
-static bool may_lie_below_log(const struct shard *shard, const Weir__Resolve *request)
+static uint64_t lowest_offset(const Weir__Resolve *request)
 {
     bool is_offset = request->type == WEIR__POSITION_TYPE__POSITION_AT_OFFSET ||
                      request->type == WEIR__POSITION_TYPE__POSITION_AFTER_OFFSET;
-    return request->type != WEIR__POSITION_TYPE__POSITION_LATEST &&
-           (is_offset ? request->offset : 0) < shard->log_start;
+    return request->type == WEIR__POSITION_TYPE__POSITION_LATEST ? UINT64_MAX
+           : is_offset                                           ? request->offset
+                                                                 : 0;
 }
 
 static void resolve(struct api *api, struct session_call *call, struct shard *shard,
                     const Weir__Resolve *request)
 {
-    if (may_lie_below_log(shard, request) && shard_retention(shard).is_unknown) {
+    if (api_reject_unknown_base(api, call, shard, lowest_offset(request))) {
+        return;
+    }
+    if (lowest_offset(request) < shard->log_start && shard_retention(shard).is_unknown) {
         api_refuse_unknown(api, call, shard);
         return;
     }

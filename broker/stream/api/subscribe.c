@@ -25,6 +25,7 @@ struct subscription {
     struct api_grant grant;
     int64_t credit;
     uint32_t max_bytes;
+    bool knows_gaps;
     bool wants_details;
     bool reading;   /* `inside` is under way */
     bool over;      /* ends once it is answered */
@@ -150,6 +151,7 @@ static void pump(struct subscription *s)
     read.max_bytes = (uint64_t)s->credit < s->max_bytes ? (uint32_t)s->credit : s->max_bytes;
     read.wait_ms = HEARTBEAT_MS;
     read.details = s->wants_details;
+    read.knows_gaps = s->knows_gaps;
     s->body.size = 0;
     if (buf_reserve(&s->body, weir__read__get_packed_size(&read)) != STATUS_OK) {
         end(s, STATUS_NO_MEMORY, NULL, "the broker is out of memory");
@@ -211,6 +213,7 @@ void api_subscribe(struct api *api, struct session_call *call)
         s->shard = request->shard;
         s->offset = request->offset;
         s->wants_details = request->details;
+        s->knows_gaps = request->knows_gaps;
         s->credit = (int64_t)request->credit;
         s->max_bytes = request->max_bytes != 0 ? request->max_bytes : API_READ_BYTES;
         call->data = s;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/gaps.h"
+#include "broker/stream/shard/base.h"
 #include "broker/stream/shard/floor.h"
 #include "broker/stream/shard/internal.h"
 #include "broker/stream/shard/spill.h"
@@ -68,7 +69,7 @@ void shard_follow_transfer(struct shard *shard, uint64_t arrived_ms)
     shard->last_ms = max_u64(shard->last_ms, archive_time_after_transfer(wall_ms, arrived_ms));
 }
 
-static uint64_t first_stored(const struct shard *shard)
+uint64_t shard_first_stored(const struct shard *shard)
 {
     if (shard->log_start == 0 || shard_retention(shard).local_s == 0) {
         return shard->log_start;
@@ -79,7 +80,9 @@ static uint64_t first_stored(const struct shard *shard)
 
 uint64_t shard_first(const struct shard *shard)
 {
-    return max_u64(first_stored(shard), shard_deleted(shard).offset);
+    const struct batch_base base = shard_base(shard);
+    const uint64_t first = base.cut != 0 ? base.first : shard_first_stored(shard);
+    return max_u64(shard_knows_base(shard) ? first : 0, shard_deleted(shard).offset);
 }
 
 uint64_t shard_archive_first_ordinal(const struct shard *shard)
@@ -97,6 +100,7 @@ static uint64_t find_copy_start(const struct shard *shard)
     uint64_t wall_ms = shard->set->hooks.wall_ms(shard->set->hooks.context);
     limit = min_u64(limit, producer_table_copy_limit(shard->producers, wall_ms));
     limit = min_u64(limit, spill_copy_limit(shard, wall_ms));
+    limit = min_u64(limit, shard_base_keep_limit(shard));
     struct log_segment segment;
     return shard->producers_built && limit > 0 &&
                    shard_log_segment_near(shard->log, limit, &segment) && segment.base <= limit &&

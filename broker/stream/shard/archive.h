@@ -50,6 +50,8 @@ void shard_archive_refresh(struct shard *shard);
 /* The oldest offset that readers can have (A13), at least the floor. Of an archived stream it is the floor until a
  * worker has told more, because only the archive can say that a record is gone. */
 uint64_t shard_first(const struct shard *shard);
+/* The oldest offset that the log or the archive has as it was appended. A base may have older records. */
+uint64_t shard_first_stored(const struct shard *shard);
 /* No archived record that readers can have has a lower ordinal. 0 until a worker has told it. */
 uint64_t shard_archive_first_ordinal(const struct shard *shard);
 

@@ -72,11 +72,16 @@ uint64_t shard_skipped_end(const struct shard *shard, uint64_t offset)
     return end <= shard->end ? end : 0;
 }
 
-uint64_t shard_horizon_ms(const struct shard *shard)
+uint64_t shard_cluster_ms(const struct shard *shard)
 {
     const struct shards_hooks *hooks = &shard->set->hooks;
+    return hooks->expiry_ms != NULL ? hooks->expiry_ms(hooks->context) : 0;
+}
+
+uint64_t shard_horizon_ms(const struct shard *shard)
+{
     uint64_t keep_ms = shard_retention(shard).hours * UINT64_C(3600) * 1000;
-    uint64_t now_ms = hooks->expiry_ms != NULL ? hooks->expiry_ms(hooks->context) : 0;
+    uint64_t now_ms = shard_cluster_ms(shard);
     return keep_ms != 0 && now_ms > keep_ms ? now_ms - keep_ms : 0;
 }
 

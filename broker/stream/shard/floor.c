@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/minmax.h"
+#include "broker/stream/shard/base.h"
 #include "broker/stream/shard/internal.h"
 
 struct batch_floor shard_deleted(const struct shard *shard)
@@ -11,6 +12,9 @@ struct batch_floor shard_deleted(const struct shard *shard)
 
 uint64_t shard_deleted_ordinal(const struct shard *shard)
 {
+    if (shard_base(shard).cut != 0) { /* the archive's first ordinal may be the cut's */
+        return shard_deleted(shard).ordinal;
+    }
     const struct shard_archive *archive = archive_told(shard);
     bool begins_archived = archive != NULL && archive->first < shard->log_start;
     uint64_t archived =
@@ -53,8 +57,10 @@ enum status shard_check_floor(struct shard *shard, uint64_t offset)
 struct floor_gap floor_gap_of(const struct shard *shard)
 {
     const struct producer_floor floor = producer_table_floor(shard->producers, UINT64_MAX);
-    return floor.end == 0 ? (struct floor_gap){0}
-                          : (struct floor_gap){floor.end - 1 - floor.at.control_before, floor.end};
+    const struct floor_gap of_base = base_gap_of(shard);
+    return floor.end <= of_base.end
+               ? of_base
+               : (struct floor_gap){floor.end - 1 - floor.at.control_before, floor.end};
 }
 
 void floor_changed(struct shard *shard)

@@ -264,3 +264,16 @@ void producers_truncated(struct shard *shard, uint64_t end);
 void producers_begin_at(struct shard *shard, uint64_t start);
 /* The log begins at `start` now; what producers wrote before is in `table`, or unknown. */
 void producers_installed(struct shard *shard, uint64_t start, struct bytes table);
+
+/* put.c: encrypts the batch where its stream wants that; `head` is its header anew. */
+NODISCARD enum status puts_encrypt(struct shard *shard, bool must, struct batch_header *h,
+                                   struct bytes *payload, uint8_t *head, struct error *error);
+
+/* Proposes a whole control batch for whose commit nobody waits. */
+NODISCARD enum status puts_propose_control(struct shard *shard, const struct replica_slot *slot,
+                                           const struct bytes *batch, const struct batch_header *h);
+
+/* base.c: the offsets without records that end with the newest batch of compaction. */
+struct floor_gap base_gap_of(const struct shard *shard);
+/* The log was cut or replaced, or the shard goes. */
+void base_forget(struct shard *shard);

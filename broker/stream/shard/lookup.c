@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/minmax.h"
 #include "broker/stream/shard/archive.h"
+#include "broker/stream/shard/base.h"
 #include "broker/stream/shard/floor.h"
 #include "broker/stream/shard/internal.h"
 #include "broker/stream/shard/ordinals.h"
@@ -29,7 +30,7 @@ static uint64_t topic_start(const struct shard_lookup *l)
 
 static uint64_t local_start(const struct shard_lookup *l)
 {
-    return max_u64(topic_start(l), l->shard->log_start);
+    return max_u64(topic_start(l), shard_above_base(l->shard));
 }
 
 static uint32_t epoch_at(const struct shard *shard, uint64_t offset)
@@ -76,6 +77,9 @@ static enum status seek(struct shard_lookup *l, struct log_seek what)
 
 static bool find_read_end(struct shard_lookup *l)
 {
+    if (shard_base(l->shard).cut != 0) {
+        return false; /* a whole base may lie between that end and the next record */
+    }
     const struct shard_place *read = l->shard->places->read;
     for (uint32_t i = 0; i < PLACES_READ_MAX; i++) {
         if (read[i].offset != 0 && read[i].ordinal == l->value) {
@@ -162,7 +166,8 @@ static enum status check_leader(struct shard_lookup *l, struct batch_tally *out_
     if (status != STATUS_OK) {
         return status;
     }
-    if (l->shard->epoch < l->topic_epoch || !out_committed->has_ordinals) {
+    if (l->shard->epoch < l->topic_epoch || !out_committed->has_ordinals ||
+        shard_check_base(l->shard, 0) != STATUS_OK) {
         return STATUS_NOT_LEADER;
     }
     return ordinals_places(l->shard) != NULL ? STATUS_OK : STATUS_NO_MEMORY;
@@ -210,7 +215,10 @@ static enum status finish(struct shard_lookup *l, const struct batch_tally *comm
     const struct shard_places *places = shard->places;
     uint64_t start = local_start(l);
     l->offset = max_u64(l->offset, start);
-    l->may_be_archived = l->offset == start && topic_start(l) < start && shard_first(shard) < start;
+    /* The epoch that a trimmed log begins with seems to be the topic's first. */
+    l->may_be_archived = l->offset == start && shard_first(shard) < start &&
+                         (topic_start(l) < start || start == shard_base(shard).cut ||
+                          (start == shard->log_start && shard_base(shard).cut != 0));
     if (l->kind != SHARD_LOOKUP_EPOCH_END) {
         l->epoch = epoch_at(shard, l->offset);
     }
@@ -256,6 +264,11 @@ bool shard_topic_first(const struct shard *shard, uint32_t topic_epoch, uint64_t
 {
     uint32_t before;
     uint64_t start = find_epoch(shard, topic_epoch, &before).start;
+    if (!shard_knows_base(shard) ||
+        (shard_base(shard).cut != 0 && start <= shard_above_base(shard))) {
+        *out = max_u64(shard_base(shard).first_ordinal, shard_deleted(shard).ordinal);
+        return true;
+    }
     if (start < shard->log_start &&
         (shard_first(shard) < shard->log_start || shard_retention(shard).is_unknown)) {
         *out = max_u64(shard_archive_first_ordinal(shard), shard_deleted(shard).ordinal);

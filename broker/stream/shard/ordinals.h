@@ -41,7 +41,7 @@ struct shard_lookup {
     uint64_t offset, ordinal;
     uint32_t epoch;
     bool is_below;        /* ORDINAL: it lies below the start, which `offset` and `ordinal` are */
-    bool may_be_archived; /* the result is the start, and the archive may have more of the topic */
+    bool may_be_archived; /* the result is the start, and the archive or a base may have more */
 
     /* Private. */
     struct shard *shard;

@@ -49,6 +49,7 @@ struct producer_table {
     struct log_time time;
     struct token_table tokens; /* of batches without a producer id */
     struct producer_floor floor, floor_before;
+    struct producer_base base, base_before;
 };
 
 static inline struct entry *producer_entry(const struct producer *p, uint32_t index)

@@ -11,7 +11,12 @@
  * Version 4 is written only if the log has a FLOOR. It is one of the above after:
  *
  *   u32 FLOOR_MARK; for the FLOOR before the newest, which may be zeros, and for the newest:
- *   u64 end, u64 offset, u64 ordinal, u64 newest_ms, u32 control_before */
+ *   u64 end, u64 offset, u64 ordinal, u64 newest_ms, u32 control_before
+ *
+ * Version 5 is written only if the log has a BASE. It is one of the above after:
+ *
+ *   u32 BASE_MARK; for the BASE before the newest, which may be zeros, and for the newest:
+ *   u64 end, first, first_ordinal, cut, directory and next_cut, u32 next_cut_s, u32 control_before */
 #include <stdlib.h>
 
 #include "base/array.h"
@@ -28,6 +33,9 @@ enum {
     FLOOR_MARK = 0x7f000004,
     FLOOR_ENCODED_BYTES = 8 + 8 + 8 + 8 + 4,
     FLOOR_HEAD_BYTES = 4 + 2 * FLOOR_ENCODED_BYTES,
+    BASE_MARK = 0x7f000005,
+    BASE_ENCODED_BYTES = 6 * 8 + 4 + 4,
+    BASE_HEAD_BYTES = 4 + 2 * BASE_ENCODED_BYTES,
 };
 static_assert(BATCH_RECORDS_MAX <= UINT16_MAX, "a native batch's count has 16 bits here");
 static_assert((int)STAMPS_ENCODED_MAX >= (int)PRODUCERS_MAX, "each has its newest stamp");
@@ -99,6 +107,29 @@ static uint8_t *encode_floors(const struct producer_table *table, uint64_t end, 
     return encode_floor(newest, encode_floor(producer_table_floor(table, newest.end - 1), at + 4));
 }
 
+static uint8_t *encode_base(struct producer_base base, uint8_t *at)
+{
+    put_u64(at, base.end);
+    put_u64(at + 8, base.at.first);
+    put_u64(at + 16, base.at.first_ordinal);
+    put_u64(at + 24, base.at.cut);
+    put_u64(at + 32, base.at.directory);
+    put_u64(at + 40, base.at.next_cut);
+    put_u32(at + 48, base.at.next_cut_s);
+    put_u32(at + 52, base.at.control_before);
+    return at + BASE_ENCODED_BYTES;
+}
+
+static uint8_t *encode_bases(const struct producer_table *table, uint64_t end, uint8_t *at)
+{
+    const struct producer_base newest = producer_table_base(table, end);
+    if (newest.end == 0) {
+        return at;
+    }
+    put_u32(at, BASE_MARK);
+    return encode_base(newest, encode_base(producer_table_base(table, newest.end - 1), at + 4));
+}
+
 static uint8_t *encode_producers(const struct producer_table *table, uint64_t end, uint8_t *at)
 {
     bool has_kafka = knows_kafka(table);
@@ -163,7 +194,7 @@ enum status producer_table_encode(const struct producer_table *table, uint64_t e
 enum status producer_table_encode_segment(const struct producer_table *table, uint64_t base,
                                           uint64_t end, struct buf *out)
 {
-    size_t size = FLOOR_HEAD_BYTES + KAFKA_HEAD_BYTES + 4, entries = 0;
+    size_t size = BASE_HEAD_BYTES + FLOOR_HEAD_BYTES + KAFKA_HEAD_BYTES + 4, entries = 0;
     LIST_FOR_EACH (node, &table->lru) {
         const struct producer *p = CONTAINER_OF(node, struct producer, lru);
         size += 1 + PRODUCER_ENCODED_BYTES + p->ring.count * entry_bytes(p);
@@ -177,7 +208,8 @@ enum status producer_table_encode_segment(const struct producer_table *table, ui
     }
     size_t before = out->size;
     uint8_t *start = out->data + out->size;
-    uint8_t *at = encode_producers(table, end, encode_floors(table, end, start));
+    uint8_t *at =
+        encode_producers(table, end, encode_floors(table, end, encode_bases(table, end, start)));
     size_t tokens_at = out->size + (size_t)(at - start);
     uint32_t stamped = 0, tokens = 0;
     at = encode_stamps(table, end, each, &stamped, at + 4);
@@ -307,11 +339,33 @@ static void decode_floor(struct producer_table *table, struct reader *reader)
     producer_table_add_floor(table, floor);
 }
 
+static void decode_base(struct producer_table *table, struct reader *reader)
+{
+    struct producer_base base = {.end = reader_u64(reader)};
+    base.at.first = reader_u64(reader);
+    base.at.first_ordinal = reader_u64(reader);
+    base.at.cut = reader_u64(reader);
+    base.at.directory = reader_u64(reader);
+    base.at.next_cut = reader_u64(reader);
+    base.at.next_cut_s = reader_u32(reader);
+    base.at.control_before = (uint16_t)reader_u32(reader);
+    reader->failed |=
+        base.end != 0 && (base.at.first > base.at.cut || base.at.cut > base.at.directory ||
+                          base.at.next_cut > base.end ||
+                          max_u64(base.at.directory, base.at.control_before) >= base.end);
+    producer_table_add_base(table, base);
+}
+
 enum status producer_table_decode(struct producer_table *table, struct bytes in)
 {
     producers_clear(table);
     struct reader reader = reader_of(in);
     uint32_t count = reader_u32(&reader);
+    if (count == BASE_MARK) {
+        decode_base(table, &reader);
+        decode_base(table, &reader);
+        count = reader_u32(&reader);
+    }
     if (count == FLOOR_MARK) {
         decode_floor(table, &reader);
         decode_floor(table, &reader);
@@ -354,7 +408,9 @@ enum status producer_snapshot_shorten(struct buf *snapshot)
         struct producer_table only_tokens = {.forgotten_id = table->forgotten_id,
                                              .tokens = table->tokens,
                                              .floor = table->floor,
-                                             .floor_before = table->floor_before};
+                                             .floor_before = table->floor_before,
+                                             .base = table->base,
+                                             .base_before = table->base_before};
         list_init(&only_tokens.lru);
         snapshot->size = 0;
         status = producer_table_encode(&only_tokens, UINT64_MAX, snapshot);

@@ -47,6 +47,7 @@ void producers_clear(struct producer_table *table)
     table->count = 0;
     table->forgotten_id = 0;
     table->floor = table->floor_before = (struct producer_floor){0};
+    table->base = table->base_before = (struct producer_base){0};
     token_table_clear(&table->tokens);
 }
 
@@ -315,8 +316,27 @@ void producer_table_add_floor(struct producer_table *table, struct producer_floo
     }
 }
 
+struct producer_base producer_table_base(const struct producer_table *table, uint64_t end)
+{
+    return table->base.end <= end          ? table->base
+           : table->base_before.end <= end ? table->base_before
+                                           : (struct producer_base){0};
+}
+
+void producer_table_add_base(struct producer_table *table, struct producer_base base)
+{
+    if (base.end > table->base.end) {
+        table->base_before = table->base;
+        table->base = base;
+    }
+}
+
 enum status producer_table_add(struct producer_table *table, const struct batch_header *h)
 {
+    if (h->control_type == BATCH_BASE) {
+        producer_table_add_base(table, (struct producer_base){batch_end(h), batch_base_of(h)});
+        return STATUS_OK;
+    }
     if (h->control_type == BATCH_FLOOR) {
         producer_table_add_floor(table, (struct producer_floor){batch_end(h), batch_floor_of(h)});
         return STATUS_OK;
@@ -357,6 +377,10 @@ enum status producer_table_add(struct producer_table *table, const struct batch_
 void producer_table_truncate(struct producer_table *table, uint64_t end)
 {
     token_table_truncate(&table->tokens, end);
+    if (table->base.end > end) {
+        table->base = producer_table_base(table, end);
+        table->base_before = (struct producer_base){0};
+    }
     if (table->floor.end > end) {
         table->floor = producer_table_floor(table, end);
         table->floor_before = (struct producer_floor){0};

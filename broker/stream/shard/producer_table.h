@@ -14,7 +14,8 @@
  * id was. Otherwise its first batch is missing, and this one must not overtake it.
  *
  * The table also keeps the log's newest FLOOR (floor.h), so that the floor is rolled back, stored and
- * copied with it. A leader has at most one uncommitted FLOOR, so the table remembers two.
+ * copied with it. A leader has at most one uncommitted FLOOR, so the table remembers two. The
+ * same holds for its newest BASE (base.h).
  *
  * Pure: no I/O, no clock. One home thread. */
 #pragma once
@@ -110,6 +111,14 @@ struct producer_floor {
 struct producer_floor producer_table_floor(const struct producer_table *table, uint64_t end);
 /* Adds a FLOOR after the newest one. One with end 0 changes nothing. */
 void producer_table_add_floor(struct producer_table *table, struct producer_floor floor);
+
+struct producer_base {
+    uint64_t end; /* of the BASE batch; 0: there is none */
+    struct batch_base at;
+};
+/* The same pair for BASE batches. */
+struct producer_base producer_table_base(const struct producer_table *table, uint64_t end);
+void producer_table_add_base(struct producer_table *table, struct producer_base base);
 
 /* The table as bytes, without the batches that end above `end` (UINT64_MAX: all of it), appended to
  * *out. With the batches above `end` added in order, it is the same table again, except that it

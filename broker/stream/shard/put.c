@@ -292,6 +292,12 @@ enum status puts_propose(struct shard *shard, const struct replica_slot *slot,
     return status;
 }
 
+enum status puts_propose_control(struct shard *shard, const struct replica_slot *slot,
+                                 const struct bytes *batch, const struct batch_header *h)
+{
+    return propose(shard, slot, batch, 1, h, 0);
+}
+
 struct batch_slot puts_fill_slot(const struct shard *shard, const struct replica_slot *slot)
 {
     return (struct batch_slot){.shard = shard->id,
@@ -321,9 +327,8 @@ NODISCARD static enum status take_salt(struct shard *shard, struct batch_header 
     return STATUS_OK;
 }
 
-/* Encrypts the batch where its stream wants that; `head` is its header anew. */
-NODISCARD static enum status seal(struct shard *shard, bool must, struct batch_header *h,
-                                  struct bytes *payload, uint8_t *head, struct error *error)
+enum status puts_encrypt(struct shard *shard, bool must, struct batch_header *h,
+                         struct bytes *payload, uint8_t *head, struct error *error)
 {
     if (shard->set->hooks.seal == NULL) {
         return STATUS_OK;
@@ -358,7 +363,7 @@ NODISCARD static enum status append(struct shard *shard, const struct replica_sl
     fields.created_ms = put->has_created_ms ? put->created_ms : fields.append_ms;
     struct batch_header h;
     batch_assign(head, &fields, &h);
-    status = seal(shard, put->encrypt, &h, &payload, head, error);
+    status = puts_encrypt(shard, put->encrypt, &h, &payload, head, error);
     if (status != STATUS_OK) {
         return status;
     }

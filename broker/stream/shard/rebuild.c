@@ -19,7 +19,7 @@ static void add(struct shard *shard, const struct batch_header *h)
     /* Without memory for it the table and the log would part ways, silently. */
     CHECK(producer_table_add(shard->producers, h) == STATUS_OK);
     shard->producers_upto = batch_end(h);
-    if (h->control_type == BATCH_FLOOR) {
+    if (h->control_type == BATCH_FLOOR || h->control_type == BATCH_BASE) {
         floor_changed(shard);
     }
     if (batch_is_recovery(h) && h->generation > shard->producers_generation) {
@@ -70,6 +70,7 @@ void producers_cut(struct shard *shard, uint64_t end)
 {
     producer_table_truncate(shard->producers, end);
     spill_truncate(shard, end);
+    base_forget(shard);
     floor_changed(shard);
 }
 
@@ -143,8 +144,10 @@ static void give_up(struct shard *shard, enum status status)
           "new epoch",
           SHARD_NAME(shard->id), (unsigned long long)shard->producers_upto, status_text(status));
     const struct producer_floor floor = producer_table_floor(shard->producers, shard->end);
+    const struct producer_base base = producer_table_base(shard->producers, shard->end);
     producers_cut(shard, 0);
     producer_table_add_floor(shard->producers, floor);
+    producer_table_add_base(shard->producers, base);
     floor_changed(shard);
     shard->is_last_ms_known = shard->producers_built = true;
     guess_last_ms(shard);

@@ -98,8 +98,9 @@ NODISCARD static enum status admit_batches(struct shard *shard, uint32_t at, uin
     enum status status =
         s->headers[at + *count - 1].has_ordinals ? store_require_ordinals(set->store) : STATUS_OK;
     for (uint32_t i = at; status == STATUS_OK && i < at + *count; i++) {
-        status =
-            s->headers[i].control_type == BATCH_FLOOR ? store_require_floors(set->store) : status;
+        status = s->headers[i].control_type == BATCH_FLOOR   ? store_require_floors(set->store)
+                 : s->headers[i].control_type >= BATCH_CHUNK ? store_require_bases(set->store)
+                                                             : status;
     }
     if (status == STATUS_OK) {
         status = shard_log_admit(shard->log, journal_bytes(s, at, *count));
@@ -110,7 +111,8 @@ NODISCARD static enum status admit_batches(struct shard *shard, uint32_t at, uin
     }
     if (status == STATUS_DISK_FULL) {
         uint32_t control = 0;
-        while (control < *count && (s->headers[at + control].flags & BATCH_CONTROL) != 0) {
+        while (control < *count && (s->headers[at + control].flags & BATCH_CONTROL) != 0 &&
+               !batch_is_base_part(&s->headers[at + control])) {
             control++;
         }
         *count = control;

@@ -55,6 +55,7 @@ struct shard_retention {
     uint64_t since_ms; /* when archiving was switched on */
     bool is_unknown;   /* it may have an archive that the metadata lack */
     bool is_implied;   /* it is archived, but replicas hold all that they would without (A50) */
+    bool is_ledger;    /* it trims itself, and never has a base */
 };
 
 /* A planned switch that has stopped the writes (lib/archive/handover.h). */
@@ -93,7 +94,8 @@ struct shards_hooks {
     void (*dropped)(void *context, uint64_t shard);
     /* Encrypts a batch that is about to be appended, if its stream is encrypted or `must` says so:
      * then *h and *payload become what is stored (*payload is borrowed until the next call), else
-     * they stay. *h has all of the leader's fields, and the salt. KEY_ statuses, BUSY: it may not
+     * they stay. *h has all of the leader's fields, and the salt. If it has a key_id, that
+     * data key is used, and not the newest. KEY_ statuses, BUSY: it may not
      * be stored now, in clear least of all. NULL: nothing is ever encrypted. */
     enum status (*seal)(void *context, const struct shard *shard, bool must, struct batch_header *h,
                         struct bytes *payload, struct error *error);
@@ -185,6 +187,10 @@ struct shard {
     uint64_t archive_first_ordinal;
     /* Until then, its partition's closed links may be losing records. The caller's. */
     uint64_t deleting_until_ms;
+
+    struct shard_compaction *compaction; /* base.h; NULL: it has not been needed */
+    bool is_compacting;                  /* a pass adds to the log's size. The caller's. */
+    uint64_t compacted_ordinal;          /* as in CompactedLink. The caller's. */
 
     /* Of encryption, in the epoch that we lead (broker/storage/crypt/crypt.h). */
     struct shard_salt {
@@ -380,6 +386,8 @@ NODISCARD enum status shard_answered(struct shard *shard, struct replica_id from
 /* Leader: drop what lies below `offset`. */
 NODISCARD enum status shard_retain(struct shard *shard, uint64_t offset);
 
+/* Cluster time, Unix milliseconds; 0: it is not known. */
+uint64_t shard_cluster_ms(const struct shard *shard);
 /* Records that were appended before this time, in Unix milliseconds, have expired, whether or not
  * their segment has been dropped. 0: the retention or the time is not known, so none has. */
 uint64_t shard_horizon_ms(const struct shard *shard);

@@ -20,6 +20,7 @@ static void shard_release(struct shard *shard)
     free(shard->waiting_grant);
     archive_forget(shard);
     ordinals_forget(shard);
+    base_forget(shard);
     shard->replica = NULL;
     shard->producers = NULL;
     shard->waiting_grant = NULL;

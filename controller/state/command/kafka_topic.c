@@ -89,7 +89,8 @@ static bool take_settings(struct control *c, const Weir__KafkaChange *in)
     Weir__StreamAttributes *a = c->attributes;
     const struct kafka_effects after = kafka_effects_of(a, c->stream.retention_hours, in);
     struct error error;
-    if (kafka_change_check_erasure(a, in, &error) != STATUS_OK) {
+    const bool may_compact = command_has_reached(c->db, COMMAND_VERSION_9);
+    if (!may_compact && kafka_change_check_erasure(a, in, &error) != STATUS_OK) {
         command_refuse(c->result, STATUS_INVALID, "%s", error.text);
         return false;
     }
@@ -118,6 +119,7 @@ static bool take_settings(struct control *c, const Weir__KafkaChange *in)
     a->kafka->max_message_bytes = after.max_message_bytes;
     a->kafka->log_append_time = after.log_append_time;
     a->kafka->keeps_all = after.keeps_all;
+    a->kafka->compacts = after.compacts && may_compact;
     return true;
 }
 

@@ -40,6 +40,8 @@ static const struct since {
     {&weir__stream_attributes__descriptor, 3450 /* archive_is_catching_up */, 9},
     {&weir__archive_key__descriptor, 1 /* id */, 9},
     {&weir__archive_key__descriptor, 2 /* value */, 9},
+    {&weir__kafka_topic__descriptor, 4000 /* compacts */, 9},
+    {&weir__kafka_change__descriptor, 4000 /* starts_compaction */, 9},
     {&weir__kafka_link__descriptor, 2550 /* shares_epoch */, 9},
     {&weir__archive_settings__descriptor, 3400 /* recovery_key */, 9},
     {&weir__archive_settings__descriptor, 3401 /* recovery_ca */, 9},
