@@ -55,6 +55,7 @@ LAYERS = {
     "lib/process": "lib/http proto/net proto/schema",
     "lib/objects": "lib/aws lib/delivery/spec",
     "lib/oidc": "lib/objects",
+    "lib/delivery/filter": "lib/delivery/spec lib/record lib/topics",
     "lib/delivery/event": "lib/aws lib/record",
     "broker/replica": "",
     "broker/storage/disk": "",
@@ -174,7 +175,7 @@ PARTS = {
                     "apps/analytics/definition apps/cli/common apps/cli/data apps/cli/stream apps/status lib/aws lib/delivery/* lib/http lib/iam "
                     "client/admin lib/objects lib/oidc lib/process lib/topics proto/net proto/schema lib/gzip lib/record",
     "apps/cli": "lib/archive_file "
-                "lib/flow lib/access lib/analytics lib/archive apps/status lib/topics lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec "
+                "lib/flow lib/access lib/analytics lib/archive apps/status lib/topics lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec lib/delivery/filter "
                 "apps/analytics/definition apps/analytics/live lib/usage lib/record lib/record/file lib/gzip lib/sql/plan "
                 "apps/registry apps/rejected lib/serde apps/analytics/prepare apps/analytics/stated apps/analytics/tables lib/sql/record lib/sql/task "
                 "lib/aws lib/oidc client/cluster proto/net client/admin client/queue client/reader proto/schema proto/wire lib/kafka_topic",

@@ -18,7 +18,7 @@ weir_library(delivery_orc SOURCES orc/orc.c orc/stripe.c orc/gather.c orc/facts.
     LINK delivery_orc_layout delivery_parquet delivery_format base)
 weir_library(delivery_record SOURCES record/record.c record/bundle.c record/convert.c record/failure.c record/route.c record/unpack.c
     record/saved.c record/reason.c record/source.c record/tombstone.c record/origin.c record/evolving.c record/decoded.c
-    LINK serde aws weir_headers delivery_spec delivery_orc gzip)
+    LINK serde aws weir_headers delivery_spec delivery_filter delivery_orc gzip)
 add_subdirectory(iceberg)
 weir_library(delivery_evaluate SOURCES evaluate/evaluate.c evaluate/process.c LINK delivery_spec worker_turnstile process ${JQ_LIBRARY})
 weir_library(delivery_catalog SOURCES catalog/catalog.c catalog/rest.c catalog/request.c catalog/directory.c catalog/document.c

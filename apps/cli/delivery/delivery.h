@@ -26,7 +26,12 @@ void delivery_hint_at_input_format(const struct program *program, const struct s
  * them, and *why has its words. Other problems are printed as warnings. */
 bool delivery_try_columns(struct program *program, const char *name, struct error *why);
 
-/* Applies --invoke and its options, and rejects those that do not go with them. The exit code. */
+/* Both leave the setting as it is if the option is not given. */
+struct values;
+void delivery_read_text(struct values *values, const char *option, char *out, size_t size);
+void delivery_read_filter(struct values *values, struct spec *spec);
+
+/* Applies --filter, --invoke and its options, and rejects those that do not go with them. The exit code. */
 int delivery_take_invoke(const struct program *program, bool is_new, struct spec *spec);
 /* False, too, if the delivery cannot be fetched. */
 bool delivery_reads_queue(const struct program *program, const char *name);

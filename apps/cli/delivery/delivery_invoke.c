@@ -5,6 +5,7 @@
 #include "apps/cli/delivery/delivery.h"
 #include "apps/cli/queue/queue.h"
 #include "base/minmax.h"
+#include "lib/delivery/filter/filter.h"
 #include "lib/topics/filter.h"
 
 static bool is_among(const char *option, const char *const *list)
@@ -17,7 +18,7 @@ static bool is_among(const char *option, const char *const *list)
 
 static void reject_others(struct values *values, const struct spec *spec)
 {
-    static const char *const of_both[] = {"--invoke", "--batch", "--filter", NULL};
+    static const char *const of_both[] = {"--invoke", "--batch", NULL};
     static const char *const of_queue[] = {"--queue", "--concurrency", "--retry-delay", NULL};
     static const char *const of_stream[] = {"--stream",
                                             "--from",
@@ -38,7 +39,7 @@ static void reject_others(struct values *values, const struct spec *spec)
         if (!spec->invokes) {
             values_require(values, !is_among(option, of_both) && !is_among(option, of_queue),
                            "%s applies only to a delivery that is created with --invoke", option);
-        } else if (strcmp(option, "--json") != 0 && command_option(NULL, option) == NULL) {
+        } else if (strcmp(option, "--json") != 0 && strcmp(option, "--filter") != 0 && command_option(NULL, option) == NULL) {
             values_require(values,
                            is_among(option, of_both) ||
                                is_among(option, spec->from_queue ? of_queue : of_stream),
@@ -48,7 +49,7 @@ static void reject_others(struct values *values, const struct spec *spec)
     }
 }
 
-static void read_text(struct values *values, const char *option, char *out, size_t size)
+void delivery_read_text(struct values *values, const char *option, char *out, size_t size)
 {
     const char *text = values_text(values, option);
     if (text != NULL) {
@@ -56,6 +57,19 @@ static void read_text(struct values *values, const char *option, char *out, size
                        size - 1);
         (void)snprintf(out, size, "%s", text);
     }
+}
+
+void delivery_read_filter(struct values *values, struct spec *spec)
+{
+    struct filter *filter = NULL;
+    struct error why = {0};
+    delivery_read_text(values, "--filter", spec->filter, sizeof(spec->filter));
+    enum status status = spec_compile_filter(spec, &filter, &why);
+    values_require(values, status == STATUS_OK, "--filter: %s", why.text);
+    if (filter == NULL) { /* as for {} */
+        spec->filter[0] = '\0';
+    }
+    filter_free(filter);
 }
 
 static int check_queue(const struct program *program, struct spec *spec, bool takes_delay)
@@ -81,9 +95,8 @@ int delivery_take_invoke(const struct program *program, bool is_new, struct spec
         spec->interval_ms = 0;
     }
     reject_others(&values, spec);
-    read_text(&values, "--invoke", spec->target, sizeof(spec->target));
-    read_text(&values, "--queue", spec->source, sizeof(spec->source));
-    read_text(&values, "--filter", spec->filter, sizeof(spec->filter));
+    delivery_read_text(&values, "--invoke", spec->target, sizeof(spec->target));
+    delivery_read_text(&values, "--queue", spec->source, sizeof(spec->source));
     spec->batch =
         values_number(&values, "--batch", 1,
                       spec->from_queue ? SPEC_QUEUE_BATCH_MAX : SPEC_BATCH_MAX, spec->batch);
@@ -94,12 +107,7 @@ int delivery_take_invoke(const struct program *program, bool is_new, struct spec
     values_require(&values,
                    !spec->from_queue || weir_queue_kind_of(spec->source) != WEIR_QUEUE_OVER_STREAM,
                    "--queue must be a standard or FIFO queue; for a stream, use --stream");
-    struct filter *filter = NULL;
-    struct error why = {0};
-    enum status status =
-        filter_compile(bytes_of_string(spec->filter), FILTER_ON_BODY, &filter, &why);
-    values_require(&values, status == STATUS_OK, "--filter: %s", why.text);
-    filter_free(filter);
+    delivery_read_filter(&values, spec);
     int code = values_finish(&values);
     return code == EXIT_CODE_OK && spec->from_queue
                ? check_queue(program, spec, is_new && values_text(&values, "--retry-delay") == NULL)

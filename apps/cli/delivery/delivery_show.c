@@ -324,6 +324,15 @@ static void print_view(const struct weir_definition *row, const struct view *vie
     } else {
         (view->spec.invokes ? print_invocations : print_objects)(row, view);
     }
+    if (!view->spec.invokes && view->spec.filter[0] != '\0') {
+        (void)printf("  filter      %s\n", view->spec.filter);
+    }
+    if (view->spec.until_ms != 0) {
+        char from[TEXT_TIME_BYTES], until[TEXT_TIME_BYTES];
+        text_time(view->spec.from_ms, from);
+        text_time(view->spec.until_ms, until);
+        (void)printf("  repeats     from %s to %s\n", from, until);
+    }
     (void)printf("  records     %s\n", flow_counts_text(&view->counts, counts));
     if (view->counts.reason[0] != '\0') {
         (void)printf("  reason      %s\n", view->counts.reason);

@@ -57,7 +57,7 @@ static bool waits_for_columns(const struct spec *spec, struct decoding *room)
            (spec->input == INPUT_RAW || spec->input == INPUT_JSON || spec->input == INPUT_DEBEZIUM);
 }
 
-/* Partition keys and Debezium's envelope are read from JSON, also if the row is not. */
+/* Partition keys, a filter's fields and Debezium's envelope are read from JSON, also if the row is not. */
 static enum status decode_value(const struct spec *spec, struct registry *registry,
                                 const struct framing *framing, uint32_t wait_ms,
                                 struct decoding *room, struct record_decoded *out,
@@ -68,6 +68,7 @@ static enum status decode_value(const struct spec *spec, struct registry *regist
         out->framing = *framing;
         status = registry_find(registry, framing, wait_ms, &out->schema, error);
         if (status == STATUS_OK && spec->key_count == 0 && spec->input != INPUT_DEBEZIUM &&
+            spec->row_filter == NULL &&
             serde_is_row(out->schema, framing)) {
             out->value = bytes_of_string("{}");
             return STATUS_OK;

@@ -7,6 +7,7 @@
 #include "base/cleanup.h"
 #include "base/json_tree.h"
 #include "base/minmax.h"
+#include "lib/delivery/filter/filter.h"
 #include "lib/topics/filter.h"
 
 enum {
@@ -156,8 +157,8 @@ static struct plan *plan_make(struct worker *worker, const struct weir_definitio
         status = spec_columns(&plan->spec, &plan->columns, error);
     }
     if (status == STATUS_OK) {
-        status = filter_compile(bytes_of_string(plan->spec.filter), FILTER_ON_BODY, &plan->filter,
-                                error);
+        status = spec_compile_filter(&plan->spec, &plan->filter, error);
+        plan->spec.row_filter = plan->spec.invokes ? NULL : plan->filter;
     }
     if (status == STATUS_OK && plan->spec.registry[0] != '\0' &&
         !open_registry(worker, from, plan)) {

@@ -70,7 +70,7 @@ static bool passes_filters(const struct plan *plan, const struct json *metadata,
 
 bool plan_wants_record(const struct plan *plan, const struct weir_read_record *record)
 {
-    if (plan->filter == NULL && plan->patterns.count == 0) {
+    if (!plan->spec.invokes || (plan->filter == NULL && plan->patterns.count == 0)) {
         return true;
     }
     AUTO(event_release)

@@ -11,6 +11,7 @@
 #include "base/json_reader.h"
 #include "base/sha256.h"
 #include "base/text.h"
+#include "lib/delivery/filter/filter.h"
 #include "lib/delivery/spec/path.h"
 #include "lib/gzip/gzip.h"
 #include "lib/record/columns.h"
@@ -238,6 +239,15 @@ static enum status add_with_metadata(const struct arrival *a, struct bytes data)
 
 static enum status add_one(const struct arrival *a, struct bytes data)
 {
+    enum row_verdict verdict = ROW_PASSES;
+    if (a->keys == NULL && spec_judge_row(a->spec, data, &verdict) != STATUS_OK) {
+        return STATUS_NO_MEMORY;
+    }
+    if (verdict != ROW_PASSES) {
+        return verdict == ROW_LEFT_OUT ? STATUS_OK
+                                       : fail(a, data, "Filter.ParseError",
+                                              "The filter needs a record that is one JSON object");
+    }
     if (a->spec->function[0] != '\0' && a->keys == NULL) {
         return add_passing(a, data);
     }

@@ -19,6 +19,7 @@
 #include "base/minmax.h"
 #include "base/random.h"
 #include "base/trace.h"
+#include "lib/delivery/filter/filter.h"
 
 enum {
     LOOK_MS = 30000,    /* however quiet it is */
@@ -387,7 +388,8 @@ static void add_record(struct lane *lane, const struct weir_read_record *record,
         lane->next_check_ms = max_u64(lane->first_arrival_ms + lane->open_plan->spec.interval_ms,
                                       next_prefix_step(lane->first_arrival_ms));
     }
-    if (!plan_wants_record(lane->open_plan, record)) {
+    if (spec_is_past_end(&lane->open_plan->spec, record->position.arrival_ms) ||
+        !plan_wants_record(lane->open_plan, record)) {
         lane->open.filtered++;
         return;
     }

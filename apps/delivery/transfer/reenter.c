@@ -120,6 +120,8 @@ static enum status enter(const struct entering *e, enum stage stage, struct byte
     bool is_event =
         stage == STAGE_OBJECT && e->from->spec->input == INPUT_JSON && input == INPUT_DEBEZIUM;
     e->spec->input = stage < STAGE_OBJECT || is_event ? input : INPUT_RAW;
+    /* A later stage has passed the filter, and may no longer have its fields. */
+    e->spec->row_filter = stage < STAGE_OBJECT ? e->transfer->plan->spec.row_filter : NULL;
     e->spec->unpack = stage == STAGE_RAW ? wanted : SPEC_UNPACK_NOTHING;
     if (stage == STAGE_UNPACKED && e->from->spec->unpack == SPEC_UNPACK_GZIP &&
         wanted != SPEC_UNPACK_GZIP && wanted != SPEC_UNPACK_NOTHING) {

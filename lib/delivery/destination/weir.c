@@ -50,6 +50,8 @@ static const char *option_that_changes_records(const struct spec *spec)
         const char *name;
     } options[] = {
         {spec->invokes, "--invoke"},
+        {spec->filter[0] != '\0', "--filter"},
+        {spec->until_ms != 0, "--until"},
         {spec->function[0] != '\0', "--through"},
         {spec->split != SPEC_SPLIT_NONE, "--split"},
         {spec->unpack != SPEC_UNPACK_NOTHING, "--unpack"},

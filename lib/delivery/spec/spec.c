@@ -47,6 +47,7 @@ static const struct field fields[] = {
     TEXT(source),
     CHOICE("from", from, from_words),
     NUMBER(from_ms),
+    NUMBER(until_ms),
     TEXT(target),
     TEXT(bucket),
     TEXT(kms_key),
@@ -210,6 +211,11 @@ static enum status check_unique_keys(const struct spec *spec, struct error *erro
     for (const char *at = spec->unique_keys; *at != '\0'; at++) {
         commas += *at == ',';
     }
+    if (count > 0 && spec->filter[0] != '\0') {
+        return error_set(error, STATUS_INVALID,
+                         "with unique keys, a filter would leave a row out of date when its change "
+                         "does not match: filter with SQL, whose output can have deletions");
+    }
     bool is_valid = count == 0 || count == commas + 1;
     for (size_t i = 0; i < count; i++) {
         is_valid = is_valid && keys[i].size > 0;
@@ -233,11 +239,10 @@ static enum status check_invoking(const struct spec *spec, struct error *error)
         return error_set(error, STATUS_INVALID, "only an event source mapping gives batches up");
     }
     if (!spec->invokes) {
-        return !spec->from_queue && spec->filter[0] == '\0'
+        return !spec->from_queue
                    ? STATUS_OK
-                   : error_set(
-                         error, STATUS_INVALID,
-                         "only a delivery that invokes a function can have a queue or a filter");
+                   : error_set(error, STATUS_INVALID,
+                               "only a delivery that invokes a function can have a queue");
     }
     if (spec->batch < 1 ||
         spec->batch > (spec->from_queue ? SPEC_QUEUE_BATCH_MAX : SPEC_BATCH_MAX) ||

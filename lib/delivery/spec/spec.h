@@ -109,6 +109,7 @@ struct spec {
     enum format_kind format;
     enum spec_from from;
     uint64_t from_ms;
+    uint64_t until_ms; /* of a repeat: records that arrived then or later are left out; 0: none */
     uint64_t size, records, interval_ms; /* a window is cut when it has as much */
     enum spec_delimit delimit;
     enum spec_split split;
@@ -181,6 +182,7 @@ struct spec {
     uint64_t function_bytes;        /* of a call; 0: 1 MiB */
     char arn[SPEC_NAME_BYTES * 2];  /* as functions and endpoints know it; "": its name */
     struct time_units *time_units;  /* not stored: a worker's plan sets and owns it */
+    const struct filter *row_filter; /* ditto: `filter`, unless it `invokes`; NULL: none */
     bool names_are_keys;            /* the prefix has the whole name but for its unique part */
     bool has_channel; /* a channel of the Kinesis interface has made it, and is kept beside this */
     bool
