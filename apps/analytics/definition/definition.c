@@ -175,6 +175,15 @@ static void code_given(struct codec *c, struct definition_body *body)
     }
 }
 
+static void code_start(struct codec *c, struct start_times *start)
+{
+    OPTIONAL_NUMBER(c, "read_ms", start->read_ms);
+    OPTIONAL_NUMBER(c, "results_ms", start->results_ms);
+    OPTIONAL_NUMBER(c, "totals_ms", start->totals_ms);
+    OPTIONAL_NUMBER(c, "whole_ms", start->whole_ms);
+    OPTIONAL_NUMBER(c, "whole_event_ms", start->whole_event_ms);
+}
+
 static void code_body(struct codec *c, void *object)
 {
     struct definition_body *body = object;
@@ -207,6 +216,7 @@ static void code_body(struct codec *c, void *object)
         code_text(c, "writes", &body->writes);
     }
     code_given(c, body);
+    code_start(c, &body->start);
     OPTIONAL_NUMBER(c, "loss_version", body->loss_version);
     OPTIONAL_NUMBER(c, "repeats_version", body->repeats_version);
     OPTIONAL_NUMBER(c, "lossless_ms", body->lossless_ms);

@@ -66,6 +66,18 @@ struct handover {
     struct partial_totals partial[PARTIAL_TOTALS_MAX]; /* for reports; the newest first */
 };
 
+/* How an application that starts at a time gets whole first windows. For `--from 10:00:30` and windows of a
+ * minute, it reads from 10:00:00, and writes what is due after 10:00:30. All zero: it reads from its start,
+ * and writes all. These are arrival times, but for the last. */
+struct start_times {
+    int64_t read_ms;    /* all inputs but tables are read from here */
+    int64_t results_ms; /* rows that are due until then are not written */
+    int64_t totals_ms;  /* state that no window ends, and that feeds none, begins here */
+    /* Earlier records that it needs have expired, so the windows that may lack some are left out: */
+    int64_t whole_ms;
+    int64_t whole_event_ms; /* the same in event time */
+};
+
 /* How many tasks the user wants. All zero: as many as the load needs. */
 enum { APPLICATION_TASKS_MAX = 32, READ_TASKS_MAX = 16, COMPUTE_TASKS_MAX = 8 };
 struct parallelism {
@@ -79,6 +91,7 @@ struct definition_body {
     uint32_t begin;            /* rises when it shall begin anew, instead of going on */
     int64_t since_ms;          /* cluster time when it was told to: where FROM_NOW and START AT NOW
                                 * begin */
+    struct start_times start;
     bool by_shard;             /* chosen when it begins: the two ways have other marks */
     struct bytes
         tables[DEFINITION_TABLES_MAX]; /* contents of its reference tables, in their order */

@@ -4,6 +4,7 @@
 
 #include "apps/analytics/live/clocks.h"
 #include "apps/analytics/live/known_errors.h"
+#include "apps/analytics/live/start.h"
 #include "base/array.h"
 
 enum { SLACK_MS = 2000, ATTEMPT_FACTOR = 8, SEARCH_DAYS = 7 };
@@ -91,6 +92,14 @@ static void on_rows(void *context, size_t stream, const struct batch *rows)
         uint32_t origin = rows->origins[row] - (time == others.time_ms ? others.count : 0);
         course->marks[row] = last[stream] = next_mark(last[stream], time, origin);
     }
+    if (course->results_ms != 0) {
+        return;
+    }
+    for (size_t row = 0;
+         course->cuts && row < rows->count && mark_time(course->marks[row]) < course->cuts[stream];
+         row++) {
+        course->marks[row] = (struct weir_mark){0};
+    }
     if (!course_rewrites(course, stream)) {
         if (course->is_silent || course->options.sender) {
             return;
@@ -98,6 +107,26 @@ static void on_rows(void *context, size_t stream, const struct batch *rows)
         unmark_closed_rows(course, stream, rows->count);
     }
     course->options.rows(course->options.context, shard, stream, rows, course->marks);
+}
+
+/* False: out of memory. */
+static bool prepare_start(struct course *course)
+{
+    const struct start_times *start = &course->options.start;
+    struct plan *plan = course->options.plan;
+    if (!course->is_in_order || course->options.sender) {
+        return true;
+    }
+    course->totals_ms = start->totals_ms;
+    course->results_ms = start->results_ms;
+    if (start->totals_ms != 0) {
+        start_hold_totals(plan, true);
+    }
+    course->cuts = start->whole_ms != 0 ? calloc(plan->stream_count + 1, sizeof(int64_t)) : NULL;
+    if (course->cuts) {
+        start_find_cuts(plan, start, course->cuts);
+    }
+    return course->cuts || start->whole_ms == 0;
 }
 
 bool course_init(struct course *course, const struct course_options *options)
@@ -126,7 +155,8 @@ bool course_init(struct course *course, const struct course_options *options)
             return false;
         }
     }
-    return course->task && course->last_marks && (course->trail || !needs_trail);
+    return course->task && course->last_marks && (course->trail || !needs_trail) &&
+           prepare_start(course);
 }
 
 void course_release(struct course *course)
@@ -140,6 +170,7 @@ void course_release(struct course *course)
     trail_free(course->trail);
     trail_free(course->drain_trail);
     free(course->last_marks);
+    free(course->cuts);
 }
 
 /* How long before resume_ms the operators of the trail get their input again: a quarter more than
@@ -345,6 +376,23 @@ static void take_sample(struct course *course, int64_t now_ms)
     course->has_news = false;
 }
 
+void course_pass_start(struct course *course, int64_t time_ms)
+{
+    if (course->totals_ms != 0 && time_ms >= course->totals_ms) {
+        if (course->newest != INT64_MIN || course->snapshot_ms != 0) {
+            settle_task(course, course->totals_ms);
+        }
+        start_hold_totals(course->options.plan, false);
+        course->totals_ms = 0;
+    }
+    if (course->results_ms != 0 && time_ms >= course->results_ms) {
+        if (course->newest != INT64_MIN || course->snapshot_ms != 0) {
+            settle_task(course, course->results_ms);
+        }
+        course->results_ms = 0;
+    }
+}
+
 static void begin_rewrite(struct course *course)
 {
     if (course->rewrite_state == REWRITE_DUE && course->last >= course->options.rewrite.from_ms) {
@@ -446,6 +494,7 @@ void course_put(struct course *course, size_t shard, size_t input, struct task_r
         /* A leader whose clock was behind: never back. */
         course->last = record->time_ms =
             record->time_ms > course->last ? record->time_ms : course->last;
+        course_pass_start(course, course->last);
         begin_rewrite(course);
         end_silence(course);
         pass_epoch(course);
@@ -480,6 +529,7 @@ void course_settle(struct course *course)
 {
     int64_t time = course_is_at_limit(course) ? limit_of(course) : course_available(course);
     course->last = time > course->last ? time : course->last;
+    course_pass_start(course, course->last);
     begin_rewrite(course);
     end_silence(course);
     pass_epoch(course);

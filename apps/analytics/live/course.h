@@ -41,6 +41,7 @@ struct course_options {
     int64_t from_ms;        /* course_from() of that position; 0: not known, so all is read */
     int64_t floor_ms;       /* no input is read before this time */
     int64_t epoch_ms;       /* in one order: see `is_before_epoch`; 0: none */
+    struct start_times start;     /* only in one order */
     unsigned attempts;      /* from this position, that ended with `is_short` */
     struct rewrite rewrite; /* only in one order */
     /* Rows of a stream that the plan exports, with their marks; borrowed for the call. `shard`: the
@@ -111,6 +112,9 @@ struct course {
     struct shifts shifts;
     uint32_t shifted_outputs;
     bool is_before_epoch; /* the rows that it gives now were due at epoch_ms or earlier */
+    /* The times of options.start that it has yet to pass; 0: it has. */
+    int64_t totals_ms, results_ms;
+    int64_t *cuts; /* of each stream, as start_find_cuts(); NULL: none */
     bool is_halting;
     bool is_in_order;          /* each shard waits for the others */
     struct trail *trail;       /* NULL: the lengths of its windows say all */
@@ -141,6 +145,9 @@ int64_t course_reach(const struct course *course);
 
 /* The time from which it needs records; at least 1. */
 int64_t course_start(const struct course *course);
+
+/* Time has come so far: it passes those times of options.start that are not later. */
+void course_pass_start(struct course *course, int64_t time_ms);
 
 /* Whether the rows that this stream gets now belong to the rewrite. */
 bool course_rewrites(const struct course *course, size_t stream);

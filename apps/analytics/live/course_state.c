@@ -150,6 +150,7 @@ enum status course_restore(struct course *course, int64_t time_ms,
     struct reader in = reader_of(buf_bytes(&marks));
     task_refeed(course->task);
     decode_marks(&in, course->last_marks, course->options.plan->stream_count);
+    course_pass_start(course, time_ms);
     course->snapshot_ms = course->last = course->settled = time_ms;
     buf_release(&marks);
     return status == STATUS_OK && (in.failed || in.rest.size > 0) ? STATUS_INVALID : status;

@@ -379,6 +379,7 @@ static bool init_course(struct live *live)
                                           .from_ms = options->from_ms,
                                           .floor_ms = shards_floor(options),
                                           .epoch_ms = options->part.epoch_ms,
+                                          .start = options->start,
                                           .attempts = options->attempts,
                                           .rewrite = options->rewrite,
                                           .rows = on_rows,

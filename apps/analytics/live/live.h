@@ -72,6 +72,7 @@ struct live_options {
     struct bytes generations; /* of its outputs, as in handover.h */
     int64_t
         since_ms; /* ... which began at this time, where it was not told to read older records */
+    struct start_times start; /* of a run that starts at a time, and of all that continue it */
     /* About once a second and at the end, when everything before `time_ms` was put, and nothing of
      * then or later was read: false ends the run. NULL: nobody asks. */
     bool (*position)(void *context, int64_t time_ms);

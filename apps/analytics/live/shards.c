@@ -173,7 +173,7 @@ int64_t shards_floor(const struct live_options *options)
             return 0;
         }
     }
-    return options->since_ms;
+    return options->start.read_ms != 0 ? options->start.read_ms : options->since_ms;
 }
 
 static struct weir_reader_options from_of(const struct live *live, size_t input)
@@ -184,6 +184,10 @@ static struct weir_reader_options from_of(const struct live *live, size_t input)
     int64_t begin = from.from == WEIR_LATEST ? options->since_ms : 0;
     if (from.from == WEIR_AT_TIMESTAMP && !options->has_from) {
         begin = options->plan->inputs[input].start_ms;
+    }
+    if (options->start.read_ms != 0 && live->course.is_in_order &&
+        from.from != WEIR_TRIM_HORIZON && !options->plan->inputs[input].is_table) {
+        begin = options->start.read_ms;
     }
     if (options->resume_ms != 0 && options->resume_ms - live->reach_ms > begin) {
         begin = options->resume_ms - live->reach_ms;

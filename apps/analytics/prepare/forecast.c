@@ -466,6 +466,13 @@ enum weir_status forecast_check(const struct preparation *p, const struct foreca
         check_quiet(p, forecast->reopening, 0, reopens, error) != WEIR_OK) {
         return error->status;
     }
+    if (forecast->begins.lost && !p->accepts_loss) {
+        (void)snprintf(
+            error->text, sizeof(error->text),
+            "records have expired that the %s of line %u has had, so its results would be wrong and replace right ones: update without --from, or confirm with --accept-loss",
+            forecast->begins.lost->kind->name, forecast->begins.lost->line);
+        return error->status = WEIR_INVALID;
+    }
     if (forecast->leaves_stale_rows && !p->accepts_loss && !p->starts_over) {
         return call_fail(
             error, WEIR_INVALID,

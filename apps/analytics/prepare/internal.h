@@ -24,3 +24,7 @@ struct retention {
 /* For the inputs of `plan`, which is that of p->old. */
 enum weir_status retention_fetch(const struct preparation *p, const struct plan *plan,
                                  struct retention *out, struct weir_error *error);
+
+/* For the inputs that are no tables. `retained_ms` allows for the time until a worker reads them. */
+enum weir_status retention_of_streams(const struct start_request *r, struct input_times *out,
+                                      struct weir_error *error);

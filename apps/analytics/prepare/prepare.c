@@ -345,6 +345,9 @@ enum weir_status definition_prepare(const struct preparation *p, struct definiti
     }
     plan_free(before);
     body->clock_resets = plan->flow.clock_resets;
+    if (status == WEIR_OK && (p->starts_over || p->old->sql.size == 0)) {
+        status = definition_prepare_start(p, body, out, error);
+    }
     set_consents(p, out, body);
     return status;
 }

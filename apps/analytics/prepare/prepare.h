@@ -14,6 +14,7 @@ struct preparation {
     const struct definition_body *old; /* that it replaces; without SQL, it is none */
     const char *name;
     bool starts_over;
+    bool has_time;     /* the body's since_ms was chosen, and is not just the present */
     bool accepts_loss; /* else the caller stores no update that loses state, and workers wait too */
     bool rejects_loss; /* also the loss of an earlier update that is still pending */
     bool accepts_repeats;
@@ -31,10 +32,18 @@ struct state_fate {
     uint32_t line;
 };
 
+/* What start_find() has found. */
+struct start_plan {
+    struct start_times start;
+    int64_t event_ms; /* no window that has ended by this event time is written; 0: unknown */
+    const struct op *lost; /* has had records that have expired since; NULL: none */
+};
+
 /* What an update will do. It lies in the plan's arena. */
 struct forecast {
     struct state_fate *states; /* the lost ones first */
     size_t count, lost;
+    struct start_plan begins; /* if it starts over */
     bool follows_drain; /* as in handover_update */
     bool keeps_all;
     bool changes_state;      /* it rebuilds or drops some */
@@ -80,6 +89,32 @@ enum weir_status check_feeds_no_input(const struct preparation *p, struct weir_e
  * INVALID: the plan is no application, or cannot continue. NOT_FOUND: one of its streams. */
 enum weir_status definition_prepare(const struct preparation *p, struct definition_body *body,
                                     struct forecast *out, struct weir_error *error);
+
+/* The part of that which sets body->start, for a body that starts over. p->old still has its old start. */
+enum weir_status definition_prepare_start(const struct preparation *p, struct definition_body *body,
+                                          struct forecast *out, struct weir_error *error);
+
+struct start_request {
+    struct weir_client *client;
+    uint32_t timeout_ms;
+    const struct plan *plan; /* it has not run */
+    struct bytes sql;        /* with `given`, for a second one */
+    const struct plan_given *given;
+    const char *registry; /* these three as in live_options; `tables` may be NULL */
+    struct bytes schemas;
+    const struct bytes *tables;
+    enum { START_FROM_TIME, START_FROM_LATEST, START_FROM_OLDEST } kind;
+    int64_t time_ms, now_ms;
+    /* Of the version that it replaces: from when it has read, and its totals count. 0: there is none. */
+    int64_t began_ms, totals_ms;
+};
+
+/* How the plan gets whole first windows. It may read records for some seconds. UNAVAILABLE: it is unknown
+ * which have expired. */
+enum weir_status start_find(const struct start_request *request, struct start_plan *out,
+                            struct weir_error *error);
+/* The time of START AT, if all inputs but tables have the same; else 0. Pure. */
+int64_t start_time_of_text(const struct plan *plan);
 
 /* The arrival time of the oldest record that the plan may put into a result if it takes over at `stored`
  * without a drain. Rows that were written earlier cannot be repeated. 0: any record may. */

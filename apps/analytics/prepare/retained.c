@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "apps/analytics/definition/calls.h"
+#include "apps/analytics/live/sized.h"
 #include "apps/analytics/prepare/internal.h"
 #include "base/minmax.h"
 #include "client/admin/stream_details.h"
@@ -90,8 +91,9 @@ static struct retained find_retained(const struct preparation *p, const struct p
     bool reads_all = input->is_table || p->old->from == DEFINITION_FROM_TRIM_HORIZON ||
                      (p->old->from == DEFINITION_FROM_TEXT &&
                       (input->start == START_TRIM_HORIZON || input->start == START_AT_TIME));
+    const int64_t read_ms = p->old->start.read_ms != 0 ? p->old->start.read_ms : p->old->since_ms;
     const int64_t began_ms =
-        (int64_t)max_u64(stream->created_ms, reads_all ? 0 : (uint64_t)p->old->since_ms);
+        (int64_t)max_u64(stream->created_ms, reads_all ? 0 : (uint64_t)read_ms);
     const int64_t horizon_ms = p->now_ms - (int64_t)stream->retention_hours * MS_HOUR;
     const int64_t latest_ms = p->now_ms - RETENTION_MIN_MS;
     const int64_t earliest_ms = began_ms > horizon_ms ? began_ms : horizon_ms;
@@ -207,6 +209,42 @@ enum weir_status check_tables_are_whole(const struct preparation *p,
         }
     }
     return WEIR_OK;
+}
+
+enum weir_status retention_of_streams(const struct start_request *r, struct input_times *out,
+                                      struct weir_error *error)
+{
+    const struct preparation p = {
+        .client = r->client,
+        .timeout_ms = r->timeout_ms,
+        .old = &(struct definition_body){.from = DEFINITION_FROM_TRIM_HORIZON},
+        .now_ms = r->now_ms + MS_MINUTE};
+    enum weir_status status = WEIR_OK;
+    *out = (struct input_times){.created_ms = TIME_NEVER};
+    for (size_t i = 0; status == WEIR_OK && i < r->plan->input_count; i++) {
+        const struct plan_input *input = &r->plan->inputs[i];
+        struct weir_stream *stream = NULL;
+        struct weir_error doubt = {0};
+        int64_t from_ms = 0;
+        if (input->is_table) {
+            continue;
+        }
+        if (call_describe(p.client, input->source, true, p.timeout_ms, &stream, error) != WEIR_OK) {
+            return error->status;
+        }
+        if (weir_stream_retention_mib(stream) != 0) {
+            status =
+                sized_stream_whole_since(p.client, stream->name, p.timeout_ms, &from_ms, error);
+        } else {
+            from_ms = find_retained(&p, input, stream, &doubt).from_ms;
+            from_ms = from_ms != 0 && has_first_records(&p, stream) ? 0 : from_ms;
+            status = from_ms != 0 ? call_fail(error, doubt.status, doubt.text) : WEIR_OK;
+        }
+        out->retained_ms = from_ms > out->retained_ms ? from_ms : out->retained_ms;
+        out->created_ms = (int64_t)min_u64((uint64_t)out->created_ms, stream->created_ms);
+        weir_stream_free(stream);
+    }
+    return status;
 }
 
 /* For a rebuild that begins now. A stream that is younger than the application may have replaced another. */

@@ -95,10 +95,13 @@ bool tally_begin(struct run *run)
     int64_t from_ms = status->tally.until_ms > status->checkpoint.time_ms
                           ? status->tally.until_ms
                           : status->checkpoint.time_ms;
-    run->tally.moments.from_ms = from_ms;
+    /* What only fills the first windows was counted and rejected by whoever ran then. */
+    const int64_t results_ms = run->text.body.start.results_ms;
+    const int64_t observed_ms = from_ms > results_ms ? from_ms : results_ms;
+    run->tally.moments.from_ms = observed_ms;
     if (!run->course->options.sender) {
         status->tally.until_ms = from_ms;
-        task_observe(run->course->task, (struct task_observer){from_ms, count_event, run});
+        task_observe(run->course->task, (struct task_observer){observed_ms, count_event, run});
     }
     return true;
 }

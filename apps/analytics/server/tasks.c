@@ -496,6 +496,7 @@ static void process(struct run *run)
         .text_sum = run->text.sum,
         .generations = body->handover.generations,
         .since_ms = body->since_ms,
+        .start = body->start,
         .counts = &run->counts,
         .tally = &run->tally,
         .part = {.layout = runner->view.app.layout, .task = runner->task->index},

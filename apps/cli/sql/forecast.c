@@ -1,8 +1,13 @@
 #include "apps/cli/sql/forecast.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
+#include "apps/analytics/live/start.h"
 #include "apps/cli/common/text.h"
+#include "base/cleanup.h"
+#include "base/clock.h"
+#include "lib/delivery/spec/spec.h"
 
 static const char *const fates[] =
     {[FATE_KEPT] = "kept", [FATE_REBUILT] = "rebuilt", [FATE_LOST] = "lost"};
@@ -12,6 +17,124 @@ void forecast_warn(const struct sql_source *source, const struct forecast *forec
     if (forecast->warnings.count > 0) {
         (void)sql_report(source->path, source->code, &forecast->warnings);
     }
+}
+
+/* Those that the caller may not list are not named. */
+static void print_deliveries(const struct program *program, struct bytes stream)
+{
+    const struct weir_define_options all = {
+        .what = WEIR_DEFINE_LIST, .definition = {.kind = SPEC_KIND}, .bodies = true};
+    AUTO(free_pointer) struct spec *spec = malloc(sizeof(*spec));
+    struct weir_definitions *list = NULL;
+    if (!spec || weir_define(program->client, &all, program->timeout_ms, &list, NULL) != WEIR_OK) {
+        return;
+    }
+    for (size_t i = 0; i < list->count; i++) {
+        const struct weir_definition *row = &list->definitions[i];
+        if (spec_parse(bytes_of(row->body, row->body_size), spec, NULL) == STATUS_OK &&
+            !spec->from_queue && bytes_are(stream, spec->source)) {
+            (void)printf("  The delivery %s %s.\n", row->name,
+                         spec->unique_keys[0] != '\0' ? "replaces its rows by their keys"
+                         : spec->invokes              ? "invokes its function with them again"
+                                                      : "adds them to the rows that it has");
+        }
+    }
+    weir_definitions_free(list);
+}
+
+static void print_start(const struct program *program, const struct plan *plan,
+                        const struct definition_body *body, const struct start_plan *begins)
+{
+    const struct start_times *start = &begins->start;
+    char time[TEXT_TIME_BYTES];
+    bool has_totals = false;
+    for (size_t i = 0; i < plan->operator_count; i++) {
+        has_totals |= start_need_of(plan, plan->operators[i]) == NEEDS_ALL;
+    }
+    text_time((uint64_t)body->since_ms, time);
+    for (const struct plan_output *o = plan->outputs; o < plan->outputs + plan->output_count; o++) {
+        if (body->from == DEFINITION_FROM_NOW) {
+            (void)printf("%.*s gets every result that is due after %s, also if it has it already.\n",
+                         NAME_ARGUMENTS(o->target), time);
+        } else {
+            (void)printf("%.*s gets the results of all retained records again.\n",
+                         NAME_ARGUMENTS(o->target));
+        }
+        print_deliveries(program, o->target);
+    }
+    if (begins->event_ms > 0) {
+        text_time((uint64_t)begins->event_ms, time);
+        (void)printf("Windows that have ended by the event time %s are not written again.\n", time);
+    }
+    text_time((uint64_t)start->read_ms, time);
+    if (start->read_ms != 0) {
+        (void)printf("To fill its state, it reads %s%s.\n",
+                     start->read_ms > 1 ? "the records from " : "all retained records",
+                     start->read_ms > 1 ? time : "");
+    }
+    const int64_t totals_ms = start->totals_ms != 0 ? start->totals_ms : body->since_ms;
+    text_time((uint64_t)totals_ms, time);
+    if (has_totals && totals_ms > 1 && body->from == DEFINITION_FROM_NOW) {
+        (void)printf("Totals count the records from %s.\n", time);
+    }
+    if (begins->lost) {
+        (void)printf("The %s of line %u would lack expired records, which needs --accept-loss.\n",
+                     begins->lost->kind->name, begins->lost->line);
+    }
+}
+
+static void warn_of_cuts(const struct program *program, const struct start_times *start)
+{
+    char time[TEXT_TIME_BYTES];
+    text_time((uint64_t)start->whole_ms, time);
+    if (start->whole_ms != 0) {
+        (void)fprintf(
+            stderr,
+            "%s: warning: records from before %s have expired, so windows that may have had some are left out\n",
+            program->name, time);
+    }
+}
+
+void forecast_start(const struct program *program, const struct plan *plan,
+                    const struct definition_body *body, const struct forecast *forecast,
+                    bool is_dry_run)
+{
+    warn_of_cuts(program, &forecast->begins.start);
+    if (is_dry_run && !program->json) {
+        print_start(program, plan, body, &forecast->begins);
+    }
+}
+
+/* A final SELECT asks about the records of its period, as one of a database would, and writes nothing. */
+int forecast_fill_windows(struct program *program, struct sql_stored text,
+                          struct live_options *options)
+{
+    const struct plan *plan = options->plan;
+    const struct start_request request = {
+        .client = program->client,
+        .timeout_ms = program->timeout_ms,
+        .plan = plan,
+        .sql = text.sql,
+        .given = text.given,
+        .registry = options->registry,
+        .schemas = options->schemas,
+        .tables = options->tables,
+        .kind = START_FROM_TIME,
+        .time_ms = !options->has_from                        ? start_time_of_text(plan)
+                   : options->from.from == WEIR_AT_TIMESTAMP ? (int64_t)options->from.timestamp_ms
+                                                             : 0,
+        .now_ms = (int64_t)clock_unix_ms()};
+    struct start_plan found;
+    struct weir_error error = {0};
+    if (request.time_ms == 0 || (plan->is_select_final && plan->output_count == 0)) {
+        return EXIT_CODE_OK;
+    }
+    if (start_find(&request, &found, &error) != WEIR_OK) {
+        return program_error(program, &error);
+    }
+    options->start = found.start;
+    warn_of_cuts(program, &found.start);
+    return EXIT_CODE_OK;
 }
 
 int forecast_refuse(struct program *program, const struct forecast *forecast)
@@ -74,6 +197,10 @@ int forecast_print(struct program *program, const char *name, uint32_t version, 
     write_fates(forecast, FATE_KEPT, &json);
     write_fates(forecast, FATE_REBUILT, &json);
     write_fates(forecast, FATE_LOST, &json);
+    if (forecast->begins.start.read_ms != 0) {
+        json_number(&json, "reads_from_ms", (uint64_t)forecast->begins.start.read_ms);
+        json_number(&json, "writes_from_ms", (uint64_t)forecast->begins.start.results_ms);
+    }
     json_object_end(&json);
     return program_print_json(program, &json);
 }

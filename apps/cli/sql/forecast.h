@@ -5,6 +5,13 @@
 #include "apps/cli/sql/sql.h"
 
 void forecast_warn(const struct sql_source *source, const struct forecast *forecast);
+/* Of a body that starts over: warns of what it leaves out, and in a dry run says what it writes again. */
+void forecast_start(const struct program *program, const struct plan *plan,
+                    const struct definition_body *body, const struct forecast *forecast,
+                    bool is_dry_run);
+/* Sets options->start for a run in this process, which is otherwise complete. */
+int forecast_fill_windows(struct program *program, struct sql_stored text,
+                          struct live_options *options);
 /* Of an update that would lose state. */
 int forecast_refuse(struct program *program, const struct forecast *forecast);
 /* Prints nothing without --json or --dry-run. */

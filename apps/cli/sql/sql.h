@@ -48,6 +48,8 @@ enum show_mode { SHOW_ALL, SHOW_SELECT, SHOW_ERRORS };
 struct sql_stored {
     const char *name;
     struct bytes schemas; /* of its body */
+    struct bytes sql;     /* also without a name, as is `given`: for planning it again */
+    const struct plan_given *given;
 };
 /* The same for a plan. The tables are released once it has their rows. */
 int sql_run_plan(struct program *program, struct plan *plan, struct table_files *tables,

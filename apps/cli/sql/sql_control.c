@@ -111,12 +111,30 @@ static int write_body(struct program *program, const char *path, struct plan *pl
 
 /* ---- commands ---- */
 
+/* Where an application is told to start. */
+struct sql_start {
+    bool is_given; /* else it continues */
+    bool has_time;
+    enum definition_from from;
+    int64_t since_ms;
+};
+
+static void apply_start(const struct sql_start *start, struct definition_body *body)
+{
+    if (start->is_given) {
+        body->begin++;
+        body->from = start->from;
+        body->since_ms = start->since_ms;
+    }
+}
+
 /* An application's next version. */
 struct draft {
     const char *name;
     uint32_t version;
     bool is_dry_run, accepts_repeats;
     bool is_upgrade; /* only the rules change: it keeps the SQL and the tables */
+    struct sql_start start;
     struct plan *plan;
     struct forecast forecast;
     struct json body; /* empty in a dry run */
@@ -170,6 +188,7 @@ static int make_body(struct program *program, const struct sql_source *source,
                                       .name = draft->name,
                                       .is_upgrade = draft->is_upgrade,
                                       .starts_over = program->from != NULL,
+                                      .has_time = draft->start.has_time,
                                       .accepts_loss = program->accept_loss,
                                       .rejects_loss = !program->accept_loss,
                                       .accepts_repeats = draft->accepts_repeats,
@@ -184,6 +203,7 @@ static int make_body(struct program *program, const struct sql_source *source,
                   source->path)
             : sql_read_tables(program, source->path, source->code, plan, false, &tables);
     struct definition_body body = *old;
+    apply_start(&draft->start, &body);
     body.sql = source->code;
     body.table_count = plan->table_count;
     for (size_t i = 0; i < DEFINITION_TABLES_MAX && !draft->is_upgrade; i++) {
@@ -196,6 +216,9 @@ static int make_body(struct program *program, const struct sql_source *source,
         exit_code = program_error(program, &error);
     }
     forecast_warn(source, &draft->forecast);
+    if (exit_code == EXIT_CODE_OK && draft->start.is_given) {
+        forecast_start(program, plan, &body, &draft->forecast, draft->is_dry_run);
+    }
     if (exit_code != EXIT_CODE_OK || draft->is_dry_run) {
         return exit_code;
     }
@@ -209,7 +232,7 @@ static int make_body(struct program *program, const struct sql_source *source,
 
 /* Sets where an application starts: at --from, or else where its SQL says. A start at a given time is
  * stored as "now", with that time as the moment of the request. */
-static int set_start(struct program *program, struct definition_body *body)
+static int set_start(struct program *program, struct sql_start *out)
 {
     struct read_place place = {0};
     struct error error;
@@ -220,11 +243,13 @@ static int set_start(struct program *program, struct definition_body *body)
     if (place.sequence_number) {
         return program_fail(program, WEIR_INVALID, "--from must be trim-horizon, latest or a time");
     }
-    body->from = !program->from                    ? DEFINITION_FROM_TEXT
+    out->is_given = true;
+    out->has_time = place.from == WEIR_AT_TIMESTAMP;
+    out->from = !program->from                    ? DEFINITION_FROM_TEXT
                  : place.from == WEIR_TRIM_HORIZON ? DEFINITION_FROM_TRIM_HORIZON
                                                    : DEFINITION_FROM_NOW;
-    body->since_ms = place.timestamp_ms > 0 ? (int64_t)place.timestamp_ms : 1; /* 0 means unset */
-    return place.from == WEIR_AT_TIMESTAMP ? EXIT_CODE_OK : read_time(program, &body->since_ms);
+    out->since_ms = place.timestamp_ms > 0 ? (int64_t)place.timestamp_ms : 1; /* 0 means unset */
+    return out->has_time ? EXIT_CODE_OK : read_time(program, &out->since_ms);
 }
 
 /* "auto", "8" or "6+2" */
@@ -268,8 +293,8 @@ static int check_name(struct program *program, const char *name)
 int sql_create(struct program *program, const char *name, const struct sql_source *source)
 {
     AUTO(draft_release) struct draft draft = {.name = name, .version = 1};
-    struct definition_body fresh = {.begin = 1, .api = source->api};
-    int exit_code = set_start(program, &fresh);
+    struct definition_body fresh = {.api = source->api};
+    int exit_code = set_start(program, &draft.start);
     exit_code = exit_code == EXIT_CODE_OK ? set_tasks(program, &fresh) : exit_code;
     exit_code = exit_code == EXIT_CODE_OK ? check_name(program, name) : exit_code;
     exit_code = exit_code == EXIT_CODE_OK ? make_body(program, source, &fresh, &draft) : exit_code;
@@ -363,8 +388,7 @@ static int update(struct program *program, const char *name, const char *path)
     AUTO(buf_release) struct buf code = {0};
     exit_code = exit_code == EXIT_CODE_OK && path ? sql_read_file(program, path, &code) : exit_code;
     if (exit_code == EXIT_CODE_OK && (program->from || body.sql.size == 0)) {
-        body.begin++;
-        exit_code = set_start(program, &body);
+        exit_code = set_start(program, &draft.start);
         exit_code = exit_code == EXIT_CODE_OK ? set_tasks(program, &body) : exit_code;
     } else if (exit_code == EXIT_CODE_OK && args_given(&program->args, "--tasks", 0)) {
         exit_code = program_fail(program, WEIR_INVALID, "--tasks needs --from; else use sql scale");
@@ -441,19 +465,35 @@ int run_sql_stop(struct program *program, const char *const *words)
     return set_paused(program, words[0], true);
 }
 
-/* Before an application starts over with this body. */
-static int check_tables(struct program *program, const struct definition_body *body)
+/* Makes the body start over, with the SQL and the rules that it has. */
+static int start_over(struct program *program, struct definition_body *body, bool is_dry_run)
 {
+    const struct definition_body old = *body;
     const struct plan_given given = definition_given(body);
+    struct sql_start start = {0};
+    struct forecast forecast = {0};
+    struct weir_error error = {0};
+    int exit_code = set_start(program, &start);
     struct preparation p = {.client = program->client,
                             .timeout_ms = program->timeout_ms,
                             .plan = plan_new(body->sql, &given, &(struct sql_errors){0}),
+                            .old = &old,
+                            .starts_over = true,
+                            .has_time = start.has_time,
                             .accepts_loss = program->accept_loss};
-    struct weir_error error = {0};
-    int exit_code = read_time(program, &p.now_ms);
-    if (exit_code == EXIT_CODE_OK && p.plan &&
-        check_tables_are_whole(&p, body, NULL, &error) != WEIR_OK) {
-        exit_code = program_error(program, &error);
+    exit_code = exit_code == EXIT_CODE_OK ? read_time(program, &p.now_ms) : exit_code;
+    apply_start(&start, body);
+    body->handover = (struct handover){0};
+    body->start = (struct start_times){0};
+    body->loss_version = 0;
+    if (exit_code == EXIT_CODE_OK && p.plan) {
+        if (check_tables_are_whole(&p, body, NULL, &error) != WEIR_OK ||
+            definition_prepare_start(&p, body, &forecast, &error) != WEIR_OK ||
+            (!is_dry_run && forecast_check(&p, &forecast, &error) != WEIR_OK)) {
+            exit_code = program_error(program, &error);
+        } else {
+            forecast_start(program, p.plan, body, &forecast, is_dry_run);
+        }
     }
     plan_free(p.plan);
     return exit_code;
@@ -465,21 +505,22 @@ int run_sql_start(struct program *program, const char *const *words)
     AUTO(json_release) struct json text = {.compact = true};
     struct weir_definitions *old = NULL;
     struct definition_body body = {0};
+    const bool is_dry_run = args_given(&program->args, "--dry-run", 0) != NULL;
     int exit_code = EXIT_CODE_OK;
+    if (is_dry_run && !program->from) {
+        return program_fail(program, WEIR_INVALID, "--dry-run needs --from");
+    }
     if (program->from) {
         exit_code = sql_get_body(program, words[0], &old, &arena, &body);
-        exit_code = exit_code == EXIT_CODE_OK ? set_start(program, &body) : exit_code;
-        exit_code = exit_code == EXIT_CODE_OK ? check_tables(program, &body) : exit_code;
-        if (exit_code == EXIT_CODE_OK) {
-            body.begin++;
-            body.handover = (struct handover){0};
-            body.loss_version = 0;
+        exit_code = exit_code == EXIT_CODE_OK ? start_over(program, &body, is_dry_run) : exit_code;
+        if (exit_code == EXIT_CODE_OK && !is_dry_run) {
             definition_write(&body, &text);
             exit_code = change(program, words[0], &text, old->definitions[0].version);
         }
         weir_definitions_free(old);
     }
-    return exit_code == EXIT_CODE_OK ? set_paused(program, words[0], false) : exit_code;
+    return exit_code == EXIT_CODE_OK && !is_dry_run ? set_paused(program, words[0], false)
+                                                    : finish(program, words[0], exit_code);
 }
 
 int run_sql_delete(struct program *program, const char *const *words)

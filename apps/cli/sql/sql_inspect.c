@@ -90,8 +90,9 @@ static int inspect(struct program *program, const char *name, const char *stream
             ? plan_selecting(name, &body, stream != NULL ? stream : "error_stream", &arena)
             : NULL;
     if (plan != NULL) {
+        const struct plan_given given = definition_given(&body);
         exit_code = sql_run_plan(program, plan, &tables, stream != NULL ? SHOW_SELECT : SHOW_ERRORS,
-                                 (struct sql_stored){name, body.schemas});
+                                 (struct sql_stored){name, body.schemas, body.sql, &given});
     } else if (exit_code == EXIT_CODE_OK) {
         exit_code = EXIT_CODE_FAILED;
     }

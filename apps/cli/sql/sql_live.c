@@ -12,6 +12,7 @@
 #include "apps/cli/common/print.h"
 #include "apps/cli/common/signals.h"
 #include "apps/cli/common/text.h"
+#include "apps/cli/sql/forecast.h"
 #include "apps/cli/sql/sql.h"
 #include "base/clock.h"
 #include "lib/record/unmatched.h"
@@ -473,6 +474,8 @@ int sql_run_plan(struct program *program, struct plan *plan, struct table_files 
     running.show = show_new(program, plan, mode, running.most);
     int exit_code = running.show ? take_options(program, &options)
                                  : program_fail(program, WEIR_NO_MEMORY, "out of memory");
+    exit_code =
+        exit_code == EXIT_CODE_OK ? forecast_fill_windows(program, stored, &options) : exit_code;
     if (exit_code == EXIT_CODE_OK) {
         options.from.uncounted |= mode != SHOW_ALL;
         exit_code = run_and_report(&running, &options, mode);
@@ -542,7 +545,7 @@ int sql_run(struct program *program, const char *path, struct bytes code)
     exit_code = exit_code == EXIT_CODE_OK ? check_csv(program, plan) : exit_code;
     exit_code = exit_code == EXIT_CODE_OK && !only_checks ? check_run(program, plan) : exit_code;
     exit_code = exit_code == EXIT_CODE_OK && !only_checks
-                    ? sql_run_plan(program, plan, &tables, SHOW_ALL, (struct sql_stored){0})
+                    ? sql_run_plan(program, plan, &tables, SHOW_ALL, (struct sql_stored){.sql = code, .given = &given})
                     : exit_code;
     plan_free(plan);
     return exit_code;

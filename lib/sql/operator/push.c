@@ -165,7 +165,7 @@ struct rows operator_filter(struct op *op, const struct batch *batch, uint16_t *
 
 static void take_rows(struct op *op, unsigned side, const struct rows *rows)
 {
-    if (op->flow->dry_run && !op->kind->takes_any_order) {
+    if (op->awaits_start || (op->flow->dry_run && !op->kind->takes_any_order)) {
         return;
     }
     if (op->flow->held_since != 0 && op->flow->held_since < op->drained_ms) {

@@ -110,6 +110,15 @@ int64_t session_oldest_start(struct op *op)
     return oldest;
 }
 
+/* Of the group that was just decoded. */
+static bool may_lack_rows(struct sessions *s)
+{
+    const struct reader found = s->groups.found;
+    const bool may = s->op.whole_ms != 0 && decode_start(s).time < s->op.whole_ms;
+    s->groups.found = found;
+    return may;
+}
+
 /* Emits the present group. */
 static void close_group(struct sessions *s)
 {
@@ -163,11 +172,14 @@ static void close_due(struct op *op, int64_t now, int64_t latest)
         map_delete_found(&s->timers);
         (void)map_get(&s->groups);
         group_decode(g, &s->groups.found);
+        const bool is_cut = may_lack_rows(s);
         if (g->group.mark > s->first_end || extend_to_predecessor(s)) {
             set_timer(s);
         } else {
             g->group.mark = time_earlier(g->group.mark, latest);
-            close_group(s);
+            if (!is_cut) {
+                close_group(s);
+            }
             forget_members(s);
             map_delete(&s->groups);
         }
