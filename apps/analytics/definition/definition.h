@@ -92,7 +92,7 @@ struct definition_body {
     int64_t since_ms;          /* cluster time when it was told to: where FROM_NOW and START AT NOW
                                 * begin */
     struct start_times start;
-    bool by_shard;             /* chosen when it begins: the two ways have other marks */
+    bool by_shard; /* chosen when it begins: the two ways have other marks */
     struct bytes
         tables[DEFINITION_TABLES_MAX]; /* contents of its reference tables, in their order */
     struct stored_table stored[DEFINITION_TABLES_MAX]; /* or where they are */

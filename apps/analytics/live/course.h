@@ -38,12 +38,12 @@ struct course_options {
     /* A position: everything before it was handled and put. What is read of that is only to fill
      * windows that were open then. 0: it begins. */
     int64_t resume_ms;
-    int64_t from_ms;        /* course_from() of that position; 0: not known, so all is read */
-    int64_t floor_ms;       /* no input is read before this time */
-    int64_t epoch_ms;       /* in one order: see `is_before_epoch`; 0: none */
-    struct start_times start;     /* only in one order */
-    unsigned attempts;      /* from this position, that ended with `is_short` */
-    struct rewrite rewrite; /* only in one order */
+    int64_t from_ms;          /* course_from() of that position; 0: not known, so all is read */
+    int64_t floor_ms;         /* no input is read before this time */
+    int64_t epoch_ms;         /* in one order: see `is_before_epoch`; 0: none */
+    struct start_times start; /* only in one order */
+    unsigned attempts;        /* from this position, that ended with `is_short` */
+    struct rewrite rewrite;   /* only in one order */
     /* Rows of a stream that the plan exports, with their marks; borrowed for the call. `shard`: the
      * number of the one whose marks they are; SIZE_MAX: of all together. The first rows
      * may have zeroed marks: they are closed results, and must not be put. */

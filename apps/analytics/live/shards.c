@@ -185,8 +185,8 @@ static struct weir_reader_options from_of(const struct live *live, size_t input)
     if (from.from == WEIR_AT_TIMESTAMP && !options->has_from) {
         begin = options->plan->inputs[input].start_ms;
     }
-    if (options->start.read_ms != 0 && live->course.is_in_order &&
-        from.from != WEIR_TRIM_HORIZON && !options->plan->inputs[input].is_table) {
+    if (options->start.read_ms != 0 && live->course.is_in_order && from.from != WEIR_TRIM_HORIZON &&
+        !options->plan->inputs[input].is_table) {
         begin = options->start.read_ms;
     }
     if (options->resume_ms != 0 && options->resume_ms - live->reach_ms > begin) {

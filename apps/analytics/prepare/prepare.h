@@ -35,7 +35,7 @@ struct state_fate {
 /* What start_find() has found. */
 struct start_plan {
     struct start_times start;
-    int64_t event_ms; /* no window that has ended by this event time is written; 0: unknown */
+    int64_t event_ms;      /* no window that has ended by this event time is written; 0: unknown */
     const struct op *lost; /* has had records that have expired since; NULL: none */
 };
 
@@ -44,7 +44,7 @@ struct forecast {
     struct state_fate *states; /* the lost ones first */
     size_t count, lost;
     struct start_plan begins; /* if it starts over */
-    bool follows_drain; /* as in handover_update */
+    bool follows_drain;       /* as in handover_update */
     bool keeps_all;
     bool changes_state;      /* it rebuilds or drops some */
     bool trusts_worker;      /* to know the windows' age, or to carry state; else that must wait */

@@ -16,7 +16,7 @@ enum {
     LOOKS = 3,
     LOOK_LIMIT_MS = 5000, /* of each; then the event time is unknown, which only costs time */
     LOOK_MEMORY = 256 << 20,
-    LIVE_LAG_MS = MS_HOUR,    /* at `latest`, older event times are taken for a replay */
+    LIVE_LAG_MS = MS_HOUR, /* at `latest`, older event times are taken for a replay */
 };
 
 static int64_t earlier_of(int64_t a_ms, int64_t b_ms)
@@ -139,8 +139,9 @@ static int64_t first_record_from(const struct start_request *r, int64_t from_ms)
     struct weir_error ignored;
     for (size_t i = 0; i < r->plan->input_count; i++) {
         struct weir_stream *stream = NULL;
-        if (r->plan->inputs[i].is_table || call_describe(r->client, r->plan->inputs[i].source, false,
-                                                         r->timeout_ms, &stream, &ignored) != WEIR_OK) {
+        if (r->plan->inputs[i].is_table ||
+            call_describe(r->client, r->plan->inputs[i].source, false, r->timeout_ms, &stream,
+                          &ignored) != WEIR_OK) {
             continue;
         }
         for (uint32_t k = 0; k < stream->shard_count; k++) {
@@ -178,10 +179,10 @@ static int64_t event_time_after_expiry(const struct start_request *r, int64_t wh
 /* ---- the plan ---- */
 
 struct needs {
-    bool has_windows;       /* of any kind */
-    bool are_of_any_age;    /* the records that those need */
-    struct op *endless;     /* the first that expired records leave wrong for long; NULL: none */
-    bool has_clock;         /* and then, of all clocks: */
+    bool has_windows;    /* of any kind */
+    bool are_of_any_age; /* the records that those need */
+    struct op *endless;  /* the first that expired records leave wrong for long; NULL: none */
+    bool has_clock;      /* and then, of all clocks: */
     int64_t ahead_ms, delay_ms;
 };
 
@@ -239,16 +240,16 @@ static void plan_fill(const struct start_request *r, const struct needs *needs, 
             return; /* the same records may be put again, and would all be late */
         }
         out->event_ms = needs->has_clock && event_ms != INT64_MIN ? event_ms : 0;
-        read_ms = earlier_of(read_ms,
-                             oldest_needed(r->plan, needs, earlier_of(event_ms, r->time_ms)));
+        read_ms =
+            earlier_of(read_ms, oldest_needed(r->plan, needs, earlier_of(event_ms, r->time_ms)));
     }
     if (needs->are_of_any_age) {
         read_ms = continues ? earlier_of(read_ms, r->began_ms) : read_ms - REACH_OF_ROWS_MS;
     }
     if (read_ms < r->time_ms) {
         out->start = (struct start_times){.read_ms = later_of(read_ms, ALL_RECORDS),
-                                    .results_ms = r->time_ms,
-                                    .totals_ms = later_of(totals_ms, ALL_RECORDS)};
+                                          .results_ms = r->time_ms,
+                                          .totals_ms = later_of(totals_ms, ALL_RECORDS)};
     }
 }
 

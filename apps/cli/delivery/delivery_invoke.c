@@ -39,7 +39,8 @@ static void reject_others(struct values *values, const struct spec *spec)
         if (!spec->invokes) {
             values_require(values, !is_among(option, of_both) && !is_among(option, of_queue),
                            "%s applies only to a delivery that is created with --invoke", option);
-        } else if (strcmp(option, "--json") != 0 && strcmp(option, "--filter") != 0 && command_option(NULL, option) == NULL) {
+        } else if (strcmp(option, "--json") != 0 && strcmp(option, "--filter") != 0 &&
+                   command_option(NULL, option) == NULL) {
             values_require(values,
                            is_among(option, of_both) ||
                                is_among(option, spec->from_queue ? of_queue : of_stream),

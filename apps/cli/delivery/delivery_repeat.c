@@ -63,7 +63,8 @@ static int read_original(struct repeat *r)
         status != STATUS_OK     ? why.text
         : r->spec.from_queue    ? "it reads a queue: use 'weir queue replay'"
         : r->spec.until_ms != 0 ? "it is a repeat itself"
-        : r->spec.into[0] != '\0' ? "another cluster takes a shard's records without gaps: rewind it"
+        : r->spec.into[0] != '\0'
+            ? "another cluster takes a shard's records without gaps: rewind it"
         : r->spec.own_target || r->spec.has_mapping || r->spec.has_channel
             ? "its settings belong to one of AWS's APIs: rewind it, or create a delivery with --from"
         : strlen(SPEC_APPLICATION REPEAT_SUFFIX) + strlen(r->original) >= SPEC_NAME_BYTES
@@ -339,7 +340,7 @@ static int create_repeat(const struct repeat *r)
                                            .definition = {.kind = SPEC_KIND, .name = r->name}};
     bool is_same =
         weir_define(r->program->client, &options, r->program->timeout_ms, &list, NULL) == WEIR_OK &&
-        bytes_equal(buf_bytes(&body),
+        bytes_equal(buf_bytes(&body.out),
                     bytes_of(list->definitions[0].body, list->definitions[0].body_size));
     weir_definitions_free(list);
     return is_same
@@ -428,9 +429,9 @@ int run_delivery_repeat(struct program *program, const char *const *words)
         return program_fail(
             program, WEIR_INVALID,
             "the destination would get the period's records a second time: %sconfirm with --accept-repeats",
-            r->spec.table[0] != '\0'                      ? "give another --table, or "
-            : r->spec.invokes ? ""
-                                                          : "give files another --prefix, or ");
+            r->spec.table[0] != '\0' ? "give another --table, or "
+            : r->spec.invokes        ? ""
+                                     : "give files another --prefix, or ");
     }
     code = code == EXIT_CODE_OK ? find_period(r) : code;
     code = code == EXIT_CODE_OK && !is_dry_run && r->records > 0 ? run_repeat(r) : code;

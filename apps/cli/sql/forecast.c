@@ -32,7 +32,7 @@ static void print_deliveries(const struct program *program, struct bytes stream)
     for (size_t i = 0; i < list->count; i++) {
         const struct weir_definition *row = &list->definitions[i];
         if (spec_parse(bytes_of(row->body, row->body_size), spec, NULL) == STATUS_OK &&
-            !spec->from_queue && bytes_are(stream, spec->source)) {
+            !spec->from_queue && bytes_equal(stream, bytes_of_string(spec->source))) {
             (void)printf("  The delivery %s %s.\n", row->name,
                          spec->unique_keys[0] != '\0' ? "replaces its rows by their keys"
                          : spec->invokes              ? "invokes its function with them again"
@@ -54,8 +54,9 @@ static void print_start(const struct program *program, const struct plan *plan,
     text_time((uint64_t)body->since_ms, time);
     for (const struct plan_output *o = plan->outputs; o < plan->outputs + plan->output_count; o++) {
         if (body->from == DEFINITION_FROM_NOW) {
-            (void)printf("%.*s gets every result that is due after %s, also if it has it already.\n",
-                         NAME_ARGUMENTS(o->target), time);
+            (void)printf(
+                "%.*s gets every result that is due after %s, also if it has it already.\n",
+                NAME_ARGUMENTS(o->target), time);
         } else {
             (void)printf("%.*s gets the results of all retained records again.\n",
                          NAME_ARGUMENTS(o->target));
@@ -110,20 +111,20 @@ int forecast_fill_windows(struct program *program, struct sql_stored text,
                           struct live_options *options)
 {
     const struct plan *plan = options->plan;
-    const struct start_request request = {
-        .client = program->client,
-        .timeout_ms = program->timeout_ms,
-        .plan = plan,
-        .sql = text.sql,
-        .given = text.given,
-        .registry = options->registry,
-        .schemas = options->schemas,
-        .tables = options->tables,
-        .kind = START_FROM_TIME,
-        .time_ms = !options->has_from                        ? start_time_of_text(plan)
-                   : options->from.from == WEIR_AT_TIMESTAMP ? (int64_t)options->from.timestamp_ms
-                                                             : 0,
-        .now_ms = (int64_t)clock_unix_ms()};
+    const struct start_request request = {.client = program->client,
+                                          .timeout_ms = program->timeout_ms,
+                                          .plan = plan,
+                                          .sql = text.sql,
+                                          .given = text.given,
+                                          .registry = options->registry,
+                                          .schemas = options->schemas,
+                                          .tables = options->tables,
+                                          .kind = START_FROM_TIME,
+                                          .time_ms = !options->has_from ? start_time_of_text(plan)
+                                                     : options->from.from == WEIR_AT_TIMESTAMP
+                                                         ? (int64_t)options->from.timestamp_ms
+                                                         : 0,
+                                          .now_ms = (int64_t)clock_unix_ms()};
     struct start_plan found;
     struct weir_error error = {0};
     if (request.time_ms == 0 || (plan->is_select_final && plan->output_count == 0)) {

@@ -246,8 +246,8 @@ static int set_start(struct program *program, struct sql_start *out)
     out->is_given = true;
     out->has_time = place.from == WEIR_AT_TIMESTAMP;
     out->from = !program->from                    ? DEFINITION_FROM_TEXT
-                 : place.from == WEIR_TRIM_HORIZON ? DEFINITION_FROM_TRIM_HORIZON
-                                                   : DEFINITION_FROM_NOW;
+                : place.from == WEIR_TRIM_HORIZON ? DEFINITION_FROM_TRIM_HORIZON
+                                                  : DEFINITION_FROM_NOW;
     out->since_ms = place.timestamp_ms > 0 ? (int64_t)place.timestamp_ms : 1; /* 0 means unset */
     return out->has_time ? EXIT_CODE_OK : read_time(program, &out->since_ms);
 }

@@ -545,7 +545,8 @@ int sql_run(struct program *program, const char *path, struct bytes code)
     exit_code = exit_code == EXIT_CODE_OK ? check_csv(program, plan) : exit_code;
     exit_code = exit_code == EXIT_CODE_OK && !only_checks ? check_run(program, plan) : exit_code;
     exit_code = exit_code == EXIT_CODE_OK && !only_checks
-                    ? sql_run_plan(program, plan, &tables, SHOW_ALL, (struct sql_stored){.sql = code, .given = &given})
+                    ? sql_run_plan(program, plan, &tables, SHOW_ALL,
+                                   (struct sql_stored){.sql = code, .given = &given})
                     : exit_code;
     plan_free(plan);
     return exit_code;

@@ -68,8 +68,7 @@ static enum status decode_value(const struct spec *spec, struct registry *regist
         out->framing = *framing;
         status = registry_find(registry, framing, wait_ms, &out->schema, error);
         if (status == STATUS_OK && spec->key_count == 0 && spec->input != INPUT_DEBEZIUM &&
-            spec->row_filter == NULL &&
-            serde_is_row(out->schema, framing)) {
+            spec->row_filter == NULL && serde_is_row(out->schema, framing)) {
             out->value = bytes_of_string("{}");
             return STATUS_OK;
         }

@@ -174,16 +174,16 @@ struct spec {
     char registry[SPEC_NAME_BYTES]; /* a target: its schemas decode keys and values; "": none */
     enum spec_unpack unpack;
     enum input_format input; /* unpacked records become JSON objects, instead of being split */
-    char metadata[SPEC_TEXT_BYTES]; /* columns from the records' details: metadata.h */
-    bool details;                   /* a function's event has each record's details */
-    char input_delimiter[2];        /* of CSV; "": as in struct input_options */
-    char function[SPEC_NAME_BYTES]; /* a target: the records pass through it */
-    uint64_t function_tries;        /* 0: for ever */
-    uint64_t function_bytes;        /* of a call; 0: 1 MiB */
-    char arn[SPEC_NAME_BYTES * 2];  /* as functions and endpoints know it; "": its name */
-    struct time_units *time_units;  /* not stored: a worker's plan sets and owns it */
+    char metadata[SPEC_TEXT_BYTES];  /* columns from the records' details: metadata.h */
+    bool details;                    /* a function's event has each record's details */
+    char input_delimiter[2];         /* of CSV; "": as in struct input_options */
+    char function[SPEC_NAME_BYTES];  /* a target: the records pass through it */
+    uint64_t function_tries;         /* 0: for ever */
+    uint64_t function_bytes;         /* of a call; 0: 1 MiB */
+    char arn[SPEC_NAME_BYTES * 2];   /* as functions and endpoints know it; "": its name */
+    struct time_units *time_units;   /* not stored: a worker's plan sets and owns it */
     const struct filter *row_filter; /* ditto: `filter`, unless it `invokes`; NULL: none */
-    bool names_are_keys;            /* the prefix has the whole name but for its unique part */
+    bool names_are_keys;             /* the prefix has the whole name but for its unique part */
     bool has_channel; /* a channel of the Kinesis interface has made it, and is kept beside this */
     bool
         own_target; /* `target` is of the kind TARGET_OWN_KIND, made by the interface of Firehose */

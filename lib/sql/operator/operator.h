@@ -267,7 +267,7 @@ struct op {
      * drained them for its outputs. 0: none. */
     int64_t drained_ms;
     bool awaits_start; /* it ignores its rows, which are read only to fill the windows of others */
-    int64_t whole_ms;  /* a session that begins earlier may lack rows, and is not emitted; 0: none */
+    int64_t whole_ms; /* a session that begins earlier may lack rows, and is not emitted; 0: none */
 };
 
 /* How far time has come when it gets a row of this time. Unlike the times of rows, it never falls. */
