@@ -175,8 +175,8 @@ PARTS = {
                     "apps/analytics/definition apps/cli/common apps/cli/data apps/cli/stream apps/status lib/aws lib/delivery/* lib/http lib/iam "
                     "client/admin lib/objects lib/oidc lib/process lib/topics proto/net proto/schema lib/gzip lib/record",
     "apps/cli": "lib/archive_file "
-                "lib/flow lib/access lib/analytics lib/archive apps/status lib/topics lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec lib/delivery/filter "
-                "apps/analytics/definition apps/analytics/live lib/usage lib/record lib/record/file lib/gzip lib/sql/plan "
+                "lib/flow lib/access lib/analytics lib/archive apps/status lib/topics lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec "
+                "lib/delivery/filter apps/analytics/definition apps/analytics/live lib/usage lib/record lib/record/file lib/gzip lib/sql/plan "
                 "apps/registry apps/rejected lib/serde apps/analytics/prepare apps/analytics/stated apps/analytics/tables lib/sql/record lib/sql/task "
                 "lib/aws lib/oidc client/cluster proto/net client/admin client/queue client/reader proto/schema proto/wire lib/kafka_topic",
 }

@@ -22,7 +22,7 @@ import npm
 from cluster import LOCAL, TREE, Cluster, alone, arguments_of, expect, patient, run_all, wait_until, with_modules
 from markdown import blocks
 from opentofu import running_provider
-from tools import tool
+from tools import PREFIXES, tool
 
 DOCUMENTS = ["README.md"] + sorted(page for page in glob.glob("docs/**/*.md", root_dir=TREE, recursive=True)
                                    if "/decisions/" not in page)
@@ -161,6 +161,8 @@ TYPED = [
     Typed("docs/operating/usage.md", "weirctl team set shop", "shop +stream/shop-orders"),
     Typed("docs/operating/usage.md", "weirctl usage --month last", '"shop","stream","stream/shop-orders"'),
     Typed("docs/operating/usage.md", "currency,EUR", "COST EUR", run="weirctl usage --prices typed"),
+    Typed("docs/using/repair.md", "weirctl stream create"),
+    Typed("docs/using/repair.md", "from pyiceberg", run='"$TOOL_PREFIXES/iceberg/bin/python" typed', settles=True),
     Typed("docs/using/rejected-records.md", "mkdir"),
     Typed("docs/using/rejected-records.md", "weir rejected list", settles=True),
     Typed("docs/using/queues.md", "weir queue create failed"),
@@ -270,7 +272,7 @@ class Reader:
 
     def __init__(self, cluster, home):
         path = os.pathsep.join([os.path.dirname(LOCAL), os.path.dirname(sys.executable), cluster.env["PATH"]])
-        self.cluster, self.home, self.env = cluster, home, dict(cluster.env, PATH=path, HOME=home)
+        self.cluster, self.home, self.env = cluster, home, dict(cluster.env, PATH=path, HOME=home, TOOL_PREFIXES=PREFIXES)
         for name in ("deploy", "scripts", "client"):
             os.symlink(os.path.join(TREE, name), os.path.join(self.home, name))
 

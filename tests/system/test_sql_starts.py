@@ -121,6 +121,21 @@ def test_a_new_application_and_a_query_fill_windows_but_no_totals(cluster):
     assert [tuple(json.loads(line)["row"].values()) for line in printed.splitlines()] == later["tumble"][:3]
 
 
+def test_a_period_gives_the_rows_that_were_due_in_it(cluster):
+    scene = Scene(cluster, {kind: QUERIES[kind] for kind in QUERIES if kind != "unbounded"}, live_times())
+    scene.put(range(27))
+    before, start = scene.settle(), now()
+    scene.put(range(27, 47))
+    during, end = scene.settle(), now()
+    scene.put(range(47, 70))
+    after = scene.settle()
+    period = "--from", start, "--until", end
+    assert "replace newer rows" in cluster.run("weir", "sql", "-c", scene.sql.pop("total"), *period, check=False).stderr
+    for kind, sql in scene.sql.items():
+        cluster.run("weir", "sql", "-c", sql, *period)
+        assert scene.rows(kind)[len(after[kind]):] == during[kind][len(before[kind]):] != [], kind
+
+
 def test_divided_tasks_start_again_and_survive_a_crash(own_cluster):
     scene = Scene(own_cluster, {"tumble": TUMBLE}, live_times(), tasks="2+2")
     start, both, later = scene.around_a_time()

@@ -346,7 +346,12 @@ static bool run(struct live *live)
             return live->error.status == WEIR_OK;
         }
         bool is_read = is_whole(live) && merge_first(&live->course.merge) == SIZE_MAX;
-        if (is_read) {
+        if (is_read && options->keeps_windows_open) {
+            course_idle(&live->course,
+                        options->until_ms < live->begun_ms ? options->until_ms : live->begun_ms);
+            course_settle(&live->course);
+        } else if (is_read) {
+            course_pass_start(&live->course, INT64_MAX);
             task_finish(live->course.task);
         }
         if (is_read && !task_is_good(live)) {

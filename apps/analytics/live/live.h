@@ -49,6 +49,7 @@ struct live_options {
     /* It ends behind the records that are there when it begins, and reads only the period that its
      * conditions allow, on several threads. UNAVAILABLE if a shard cannot be read for `timeout_ms`. */
     bool until_now;
+    bool keeps_windows_open; /* at `until_ms`, which then only gives what is due by that time */
     int64_t until_ms; /* with that: nor does it read what arrived then or later; 0: no such time */
     uint32_t timeout_ms;
     const char *registry; /* the target, if the plan needs a schema registry */

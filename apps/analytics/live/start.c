@@ -63,7 +63,7 @@ void start_hold_totals(struct plan *plan, bool holds)
     start_mark_filled(plan, filled);
     for (size_t i = 0; i < plan->operator_count; i++) {
         struct op *op = plan->operators[i];
-        op->awaits_start = holds && !filled[i] && !op->kind->takes_any_order;
+        op->awaits_start = holds && !filled[i] && op->is_open_ended;
     }
 }
 

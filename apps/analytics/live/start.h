@@ -17,7 +17,7 @@ enum start_need start_need_of(const struct plan *plan, struct op *op);
 
 /* Sets `out`, by op.number, for windows, tables, clocks, and all whose rows reach a window or table. */
 void start_mark_filled(const struct plan *plan, bool out[PLAN_OPERATORS_MAX]);
-/* Whether all other operators with state ignore their rows from now on. */
+/* Whether all other operators whose state no time ends ignore their rows from now on. */
 void start_hold_totals(struct plan *plan, bool holds);
 
 /* For a start with `whole_ms`. Sets out[STREAM] to the time before which its rows may lack expired records,

@@ -127,7 +127,17 @@ int forecast_fill_windows(struct program *program, struct sql_stored text,
                                           .now_ms = (int64_t)clock_unix_ms()};
     struct start_plan found;
     struct weir_error error = {0};
-    if (request.time_ms == 0 || (plan->is_select_final && plan->output_count == 0)) {
+    for (size_t i = 0; options->until_ms != 0 && i < plan->stream_count; i++) {
+        const struct plan_stream *stream = &plan->streams[i];
+        options->keeps_windows_open |= stream->outputs != NULL;
+        if (stream->outputs && stream->is_updating && request.time_ms != 0) {
+            return program_fail(
+                program, WEIR_INVALID,
+                "later rows of %.*s replace earlier ones, so those of a period would replace newer rows: use weirctl sql update --from, which goes on to the present",
+                NAME_ARGUMENTS(stream->outputs->target));
+        }
+    }
+    if (request.time_ms == 0 || plan->is_select_final) {
         return EXIT_CODE_OK;
     }
     if (start_find(&request, &found, &error) != WEIR_OK) {

@@ -9,7 +9,7 @@ void forecast_warn(const struct sql_source *source, const struct forecast *forec
 void forecast_start(const struct program *program, const struct plan *plan,
                     const struct definition_body *body, const struct forecast *forecast,
                     bool is_dry_run);
-/* Sets options->start for a run in this process, which is otherwise complete. */
+/* Sets how a run in this process treats its first and last windows. The options are otherwise complete. */
 int forecast_fill_windows(struct program *program, struct sql_stored text,
                           struct live_options *options);
 /* Of an update that would lose state. */

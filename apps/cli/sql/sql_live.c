@@ -524,6 +524,20 @@ static int check_run(struct program *program, struct plan *plan)
                : program_error(program, &error);
 }
 
+/* Rows that go into a stream must be those that an application gives: by its watermark, without late rows. */
+static bool writes_period(const struct program *program, struct bytes code,
+                          const struct plan_given *given)
+{
+    if (!given->is_bounded ||
+        (!program->until && (!program->from || strcmp(program->from, "trim-horizon") == 0))) {
+        return false;
+    }
+    struct plan *plan = plan_new(code, given, &(struct sql_errors){0});
+    bool writes = plan && plan->output_count > 0;
+    plan_free(plan);
+    return writes;
+}
+
 int sql_run(struct program *program, const char *path, struct bytes code)
 {
     struct plan_given given = sql_given(program);
@@ -531,6 +545,7 @@ int sql_run(struct program *program, const char *path, struct bytes code)
     if (only_checks && program->json) {
         return check_as_json(program, code, &given);
     }
+    given.is_bounded &= !writes_period(program, code, &given);
     struct plan *plan = sql_plan(path, code, &given);
     if (!plan) {
         return EXIT_CODE_FAILED;
