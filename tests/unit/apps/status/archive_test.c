@@ -163,7 +163,9 @@ TEST(json_has_the_line_in_hexadecimal_and_null_for_an_unknown_time)
     struct json json = {0};
     begin();
     archive.disks_last_s = UINT64_MAX;
-    archive_write(&archive, &json);
+    const Weir__ArchiveStatus status = WEIR__ARCHIVE_STATUS__INIT;
+    const struct whole_archive whole = {.archive = archive, .status = &status};
+    archive_write(&whole.archive, &json);
     json_raw(&json, NULL, bytes_of("", 1));
     expect_text((const char *)json.out.data, "\"line\": \"00000000000000ab\"");
     expect_text((const char *)json.out.data, "\"disks_last_s\": null");
