@@ -114,6 +114,7 @@ class Asker:
         inner = self.pair(depth - 1)
         return self.one(f"{text} {negation}IN (SELECT c0 FROM ({inner}) s{self.one('', ' WHERE c0 IS NOT NULL')})",
                         f"{number} {negation}IN (SELECT c1 FROM ({inner}) s)", f"{negation}EXISTS ({inner})",
+                        f"{negation}EXISTS (SELECT 1 FROM ({inner}) s WHERE s.c0 = {rows.texts[0]} AND s.c1 > 2)",
                         f"{number} >= (SELECT {self.one('MIN', 'MAX', 'COUNT')}(c1) FROM ({inner}) s)")
 
     def source(self, rows, depth):
@@ -157,7 +158,7 @@ class Asker:
             forms += [f"ROW_NUMBER() OVER ({window})", f"{self.one('LAG', 'LEAD')}({self.value(rows)}{self.one('', ', 2')}) OVER ({window})",
                       f"{call} OVER ({window} ROWS BETWEEN {self.one('UNBOUNDED', 1, 20)} PRECEDING AND CURRENT ROW)",
                       f"{call} OVER ({partition}ORDER BY o.ts RANGE BETWEEN INTERVAL '30' MINUTE PRECEDING AND CURRENT ROW)"]
-        return self.one(*forms)
+        return self.one(*forms, *(f"{number} - 1.5 * {form}" for form in forms[:3]))
 
     def question(self):
         depth, kind = self.one(0, 1, 1, 2), self.rng.randrange(10)

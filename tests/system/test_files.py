@@ -206,7 +206,7 @@ def test_a_column_that_is_empty_in_the_whole_sample_gets_a_warning(stream):
 
 def test_a_deletion_without_its_whole_key_is_reported(stream):
     stream.put(b'{"a":1,"b":2}\n{"a":1,"b":null}\n{"a":1,"b":null,"__deleted":true}\nnull\n', "--key", "1|2")
-    rows, said = stream.sql("CREATE TABLE $s (a INT, b INT, PRIMARY KEY (a, b) NOT ENFORCED); SELECT COUNT(*) FROM $s")
+    rows, said = stream.sql("CREATE TABLE $s (a INT, b INT, PRIMARY KEY (a, b) NOT ENFORCED); SELECT COUNT(*) FROM $s EMIT CHANGES")
     assert rows == [(1,), (2,), (1,)] and said.count("lacks a column of the PRIMARY KEY") == 1
 
 
@@ -216,7 +216,7 @@ def test_a_reader_sees_the_deletion_of_a_null_key(stream, rig, kind):
     stream.put_records('{"id":1,"g":null}', '{"id":1,"g":2}')
     stream.sql(f"""CREATE TABLE $s (id INT PRIMARY KEY NOT ENFORCED, g {kind});
         CREATE TABLE o {columns} WITH ('stream' = '{totals.name}', 'deletions' = 'true'); INSERT INTO o SELECT g, COUNT(*) FROM $s GROUP BY g""")
-    rows, said = totals.sql(f"CREATE TABLE $s {columns}; SELECT COUNT(*) FROM $s")
+    rows, said = totals.sql(f"CREATE TABLE $s {columns}; SELECT COUNT(*) FROM $s EMIT CHANGES")
     assert rows == [(1,), (0,), (1,)] and " 0 errors" in said
     assert " 0 errors" in totals.sql(f"""CREATE TABLE $s {columns}; CREATE TABLE {stream.name} (g {kind});
         SELECT t.n FROM {stream.name} a JOIN $s FOR SYSTEM_TIME AS OF PROCTIME() AS t ON a.g = t.g""")[1]
@@ -276,7 +276,7 @@ def test_debeziums_special_values_are_not_data(stream):
     schema = {"fields": [{"field": "after", "fields": [{"field": "x", "name": "io.debezium.time.MicroTimestamp"}]}]}
     stream.put_records(*(json.dumps(event("u", after={"id": 1, "x": x})) for x in (*values, [95], [])),
                        *(json.dumps({"schema": schema, "payload": event("c", after={"id": 2, "x": x})}) for x in (9223372036825200000, 10**18)))
-    rows, said = stream.sql("CREATE TABLE $s (id INT PRIMARY KEY NOT ENFORCED, x STRING) WITH ('format' = 'debezium-json'); SELECT x FROM $s")
+    rows, said = stream.sql("CREATE TABLE $s (id INT PRIMARY KEY NOT ENFORCED, x STRING) WITH ('format' = 'debezium-json'); SELECT x FROM $s EMIT CHANGES")
     assert rows == [("[95]",), ("[]",), ("infinity",), ("out of range",)] and "REPLICA IDENTITY" in said
 
 
@@ -335,7 +335,7 @@ def test_a_flattened_placeholder_replaces_no_row_of_a_table(stream):
                {"counts": list(word.encode())}, {"body": f"about {word}", "other": word}]
     stream.put_records(*(json.dumps({"id": 1} | one) for one in changes))
     rows, said = stream.sql("CREATE TABLE $s (id INT PRIMARY KEY NOT ENFORCED, body STRING, data BYTES, tags ARRAY<STRING>, counts ARRAY<INT>);"
-                            "SELECT * FROM $s")
+                            "SELECT * FROM $s EMIT CHANGES")
     assert {row[1] for row in rows} == {"long", f"about {word}"} and "REPLICA IDENTITY FULL" in said
 
 

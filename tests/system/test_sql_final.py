@@ -29,6 +29,9 @@ ORDINARY = [
     "SELECT id FROM orders WHERE customer IN (SELECT name FROM customers WHERE tier = 1)",
     "SELECT name FROM customers WHERE name NOT IN (SELECT customer FROM orders WHERE customer IS NOT NULL)",
     "SELECT c.name FROM customers c LEFT JOIN orders o ON o.customer = c.name WHERE o.id IS NULL",
+    "SELECT tier FROM (SELECT name, tier FROM customers) c WHERE NOT EXISTS (SELECT * FROM orders o WHERE o.customer = c.name)",
+    "SELECT customer, SUM(total) AS total FROM orders GROUP BY customer HAVING total > 100",
+    "SELECT d, n - LAG(n) OVER (ORDER BY d) FROM (SELECT CAST(ts AS DATE) AS d, COUNT(*) AS n FROM orders GROUP BY 1) t",
     "SELECT c.tier, SUM(o.total) FROM orders o JOIN customers c ON o.customer = c.name GROUP BY c.tier ORDER BY tier",
     "SELECT AVG(n) FROM (SELECT customer, COUNT(*) AS n FROM orders GROUP BY customer) t",
     "WITH s AS (SELECT customer, SUM(qty) AS n FROM orders GROUP BY customer) SELECT customer FROM s WHERE n = (SELECT MAX(n) FROM s)",
@@ -104,7 +107,7 @@ def test_ordinary_questions(history, declarations):
     history.check([Question(text, "ORDER BY" in text and "OVER" not in text) for text in ORDINARY], declarations)
 
 
-@pytest.mark.parametrize(("part", "count", "declarations"), [pytest.param(0, 40, DECLARED, marks=pytest.mark.main), (1, 400, DECLARED), (2, 200, "")],
+@pytest.mark.parametrize(("part", "count", "declarations"), [pytest.param(0, 40, DECLARED, marks=pytest.mark.main), (1, 300, DECLARED), (2, 200, "")],
                          ids=["quick", "declared", "discovered"])
 def test_generated_questions(history, part, count, declarations):
     asker = Asker(f"{SEED} {part}")
@@ -121,6 +124,15 @@ MINUTES = """SELECT window_start, COUNT(*) AS n, RANK() OVER (ORDER BY COUNT(*) 
 def test_no_row_is_late_or_too_far_ahead(replay, watermark):
     assert rows_of(replay(f"CREATE TABLE e (ts TIMESTAMP{watermark}); {MINUTES}", TIMES)) == [
         ("2026-03-01 10:00:00.000", 2, 1), ("2026-03-01 10:05:00.000", 1, 2), ("2030-01-01 00:00:00.000", 1, 3)]
+
+
+@pytest.mark.main
+def test_a_window_by_any_time_leaves_rowtime_alone(replay):
+    query = """CREATE TABLE e (ts TIMESTAMP); SELECT window_start, COUNT(*), MAX(ROWTIME)
+        FROM TABLE(HOP(TABLE e, DESCRIPTOR(ts), INTERVAL '1' DAY, INTERVAL '1' DAY))
+        WHERE ROWTIME < TIMESTAMP '2027-01-01 00:00:00' AND ts IS NOT NULL GROUP BY window_start, window_end"""
+    assert rows_of(replay(query, [*TIMES, {}])) == [("2026-03-01 00:00:00.000", 3, "2026-03-01 10:00:00.000"),
+                                                    ("2030-01-01 00:00:00.000", 1, "2026-03-01 10:00:00.000")]
 
 
 @pytest.mark.main

@@ -139,7 +139,7 @@ def test_a_window_over_the_create_time_needs_a_watermark(sql):
     topic = sql.topic(("k", {"n": 1}))
     result = sql.cluster.run("weir", "sql", "--until-now", "-c", f"""
         CREATE TABLE t (n INT, ts TIMESTAMP(3) METADATA FROM 'timestamp') WITH ('topic' = '{topic}');
-        SELECT COUNT(*) FROM TABLE(TUMBLE(TABLE t, DESCRIPTOR(ts), INTERVAL '1' HOUR)) GROUP BY window_start, window_end""", check=False)
+        SELECT COUNT(*) FROM TABLE(TUMBLE(TABLE t, DESCRIPTOR(ts), INTERVAL '1' HOUR)) GROUP BY window_start, window_end EMIT CHANGES""", check=False)
     assert result.returncode != 0 and "WATERMARK" in result.stderr
 
 
@@ -203,7 +203,7 @@ def test_flinks_key_fields(sql):
 ], ids=["long", "long object", "binary", "ksqldb long", "ksqldb json", "delimited", "upsert"])
 def test_a_tombstone_deletes_its_row(sql, declare, key, value):
     topic = sql.topic((key(1), value(1)), (key(2), value(2)), (key(1), value(1)), (key(1), None))
-    counts = [n for n, in sql.rows(declare(topic) + "SELECT COUNT(*) FROM t")]
+    counts = [n for n, in sql.rows(declare(topic) + "SELECT COUNT(*) FROM t EMIT CHANGES")]
     assert max(counts) == 2 and counts[-1] == 1
 
 
@@ -260,7 +260,7 @@ def test_a_tombstone_deletes_the_group_of_nulls(sql, options):
     table = f"CREATE TABLE o (g INT PRIMARY KEY NOT ENFORCED, n BIGINT) WITH ({options.replace('OUT', sql.kafka.create_topic(1))});"
     sql.query(f"CREATE TABLE s (id INT PRIMARY KEY NOT ENFORCED, g INT) WITH ('topic' = '{source}'); {table}"
               "INSERT INTO o SELECT g, COUNT(*) FROM s GROUP BY g;")
-    assert sql.rows(table + "SELECT COUNT(*) FROM o") == [(1,), (0,), (1,)]
+    assert sql.rows(table + "SELECT COUNT(*) FROM o EMIT CHANGES") == [(1,), (0,), (1,)]
 
 
 # ---- schemas ----
@@ -301,7 +301,7 @@ def test_debeziums_events_in_avro(sql, registry):
                       (key + avro(1), event + avro(1, 1, 10, 0, TEN, "d")), (key + avro(1), None))
     table = flink(topic, "id INT, v INT, PRIMARY KEY (id) NOT ENFORCED",
                   f"'format' = 'debezium-avro-confluent', 'debezium-avro-confluent.url' = '{registry.url}'")
-    assert sql.rows(table + "SELECT SUM(v) FROM t") == [(10,), (30,), (20,)]
+    assert sql.rows(table + "SELECT SUM(v) FROM t EMIT CHANGES") == [(10,), (30,), (20,)]
     assert sql.rows(sql.cluster.run("weir", "sql", "discover", topic).stdout + f'SELECT SUM(v) FROM "{topic}"')[-1] == (20,)
 
 
@@ -309,7 +309,7 @@ def test_a_tombstone_with_a_key_in_avro(sql, registry):
     value, key = registry.add(avro_record("V", id="string")), registry.add("\"string\"")
     topic = sql.topic(*[(key + avro(name), value + avro(name)) for name in "ab"], (key + avro("a"), None))
     for options in ("'format' = 'avro-confluent'", "'key.format' = 'avro-confluent', 'value.format' = 'avro-confluent'"):
-        assert sql.rows(flink(topic, "id STRING, PRIMARY KEY (id) NOT ENFORCED", options) + "SELECT COUNT(*) FROM t") == [(1,), (2,), (1,)]
+        assert sql.rows(flink(topic, "id STRING, PRIMARY KEY (id) NOT ENFORCED", options) + "SELECT COUNT(*) FROM t EMIT CHANGES") == [(1,), (2,), (1,)]
 
 
 @pytest.mark.parametrize("tasks", ["1", "2"])

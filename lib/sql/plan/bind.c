@@ -79,6 +79,13 @@ static struct expression *grouped_name(struct binder *binder, const struct node 
         return expression_column(&binder->planner->plan->arena, type_of(TYPE_TIMESTAMP),
                                  COLUMN_TIME);
     }
+    const struct node *aggregate =
+        binder->planner->is_final ? rank_term(binder->aliases, node) : node;
+    if (aggregate != node) { /* SUM(x) AS x … HAVING x > 1 */
+        struct binder plain = *binder;
+        plain.aliases = NULL;
+        return bind_node(&plain, aggregate);
+    }
     if (!name_resolve(binder, node, false)) {
         return NULL;
     }

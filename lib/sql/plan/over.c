@@ -20,15 +20,16 @@ struct over_call {
     struct sort_term *terms;
     struct aggregate aggregate;
     struct slide_window frame;
-    struct expression *column; /* reads its result; the index is set last */
-    struct expression *result; /* that, as the SELECT sees it */
-    size_t place;              /* of its result, until then */
+    struct expression *result; /* as the SELECT reads it */
+    size_t place;              /* of its result, until the last projection */
 };
 
 struct overs {
     const struct select *select;
     struct over_call *calls;
     size_t count;
+    size_t
+        first; /* the column of the first result. Behind GROUP BY, all aggregates have room before it */
 };
 
 /* ---- which way ---- */
@@ -67,6 +68,9 @@ bool query_choose_overs(struct query *query)
     }
     if (needs && (query->binder.overs = plan_take(query->planner, sizeof(struct overs))) != NULL) {
         query->binder.overs->select = select;
+        query->binder.overs->first = query->binder.grouping
+                                         ? COLUMN_FIRST + query->grouping.terms.count + CALLS_MAX
+                                         : query->rows.width;
     }
     return !query->planner->failed;
 }
@@ -136,9 +140,7 @@ static bool bind_over_aggregate(struct binder *rows, const struct window *window
         return false;
     }
     c->terms[0].is_null_least |= has_interval(&c->frame);
-    c->result = aggregate_column(rows, &c->aggregate, COLUMN_FIRST);
-    c->column = c->result && c->result->run ? c->result->arguments[0] : c->result;
-    return c->column != NULL;
+    return true;
 }
 
 struct expression *bind_over(struct binder *binder, const struct node *node)
@@ -167,13 +169,13 @@ struct expression *bind_over(struct binder *binder, const struct node *node)
         c->sort.ranking = ranking_of(node);
         c->sort.prefers_later = c->sort.term_count > 0 && c->terms[0].descending &&
                                 c->terms[0].value->type.kind == TYPE_TIMESTAMP;
-        c->result = c->column =
-            expression_column(&planner->plan->arena, type_of(TYPE_BIGINT), COLUMN_FIRST);
     } else if (!bind_over_aggregate(&rows, window, c)) {
         return NULL;
     }
+    size_t index = overs->first + overs->count++;
+    c->result = c->is_rank ? expression_column(&planner->plan->arena, type_of(TYPE_BIGINT), index)
+                           : aggregate_column(&rows, &c->aggregate, index);
     *at = c;
-    overs->count++;
     return c->result;
 }
 
@@ -317,9 +319,12 @@ bool query_compute_overs(struct query *query)
         }
     }
     p = projection_of(planner, rows, width, time);
+    while (p.count < overs->first && !planner->failed && !arena->failed) {
+        struct expression *unused = expression_column(arena, type_of(TYPE_NULL), COLUMN_KEY);
+        carry_column(&p, &unused);
+    }
     for (struct over_call *c = overs->calls; c; c = c->next) {
-        struct expression *result = expression_column(arena, c->column->type, c->place);
-        c->column->index = p.count;
+        struct expression *result = expression_column(arena, rows->types[c->place], c->place);
         carry_column(&p, &result);
     }
     return projection_add(&p, select->place, rows);

@@ -251,7 +251,7 @@ static bool plan_sliding(struct query *query)
 
 /* ---- the whole ---- */
 
-static bool groups_rows(const struct planner *planner, const struct select *select)
+bool select_groups_rows(const struct planner *planner, const struct select *select)
 {
     bool groups = select->group.count > 0 || select->stagger || select->window ||
                   (planner->is_final && select->having);
@@ -294,7 +294,7 @@ static bool bind_clauses(struct query *query)
     if (select->where) {
         query->where = bind_boolean(&query->binder, select->where, "WHERE");
     }
-    if (groups_rows(planner, select)) {
+    if (select_groups_rows(planner, select)) {
         if (!query_bind_terms(query)) {
             return false;
         }
@@ -445,7 +445,7 @@ static bool plan_from_source(struct planner *planner, const struct select *selec
     const struct demand outer = planner->demand;
     struct relation rows;
     planner->demand = (struct demand){
-        .reader = select, .retractions = outer.retractions || groups_rows(planner, select)};
+        .reader = select, .retractions = outer.retractions || select_groups_rows(planner, select)};
     bool is_good = plan_source(planner, select->from, select, &rows);
     planner->demand = outer;
     if (is_good && select->subqueries.count > 0 && !select->has_subquery_in_from) {

@@ -66,6 +66,7 @@ const struct node *query_ordered_node(const struct query *query, const struct no
 /* Sets time_sum, filter and columns of the SELECT's operators, once they all exist. */
 void query_set_checksums(const struct query *query, struct op *projection);
 
+bool select_groups_rows(const struct planner *planner, const struct select *select);
 /* Whether it has an aggregate without OVER. */
 bool has_aggregate(const struct node *node);
 /* The expression that a term of GROUP BY stands for, before the results are bound. */

@@ -8,27 +8,95 @@ struct planned_subquery {
     const struct planned_subquery *next;
     const struct select *select;
     struct op *op;
-    struct type type; /* of its first column */
+    struct type type;         /* of its first column */
+    const struct node *outer; /* of an EXISTS that has become an IN: its left side; else NULL */
 };
+
+/* ---- EXISTS with a column of the outer row ---- */
+
+static bool source_has_alias(const struct source *source, struct bytes name)
+{
+    return source->left
+               ? source_has_alias(source->left, name) || source_has_alias(source->right, name)
+               : bytes_equal(source->alias.size > 0 ? source->alias : source->name, name);
+}
+
+struct correlation {
+    struct planner *planner;
+    const struct select *outer, *inner;
+    struct node *outer_value, *inner_value; /* NULL: none was found */
+};
+
+/* The condition without its first equality with an outer column. NULL: nothing remains. */
+static struct node *take_correlation(struct correlation *c, struct node *condition)
+{
+    struct node *const *sides = condition->arguments.list;
+    if (is_call(condition, "AND") && condition->arguments.count == 2) {
+        struct node *a = take_correlation(c, sides[0]), *b = take_correlation(c, sides[1]);
+        return a && b ? made_call(c->planner, condition->place, "AND", a, b) : a ? a : b;
+    }
+    for (size_t i = 0; !c->outer_value && is_call(condition, "=") && i < 2; i++) {
+        struct bytes alias = sides[i]->qualifier;
+        if (sides[i]->kind == NODE_NAME && alias.size > 0 &&
+            source_has_alias(c->outer->from, alias) && !source_has_alias(c->inner->from, alias)) {
+            c->outer_value = sides[i];
+            c->inner_value = sides[!i];
+            return NULL;
+        }
+    }
+    return condition;
+}
+
+/* EXISTS (SELECT … FROM b WHERE b.k = a.k AND x) is (a.k IN (SELECT b.k FROM b WHERE x)) IS TRUE. Returns the
+ * query to plan. */
+static const struct select *without_correlation(struct planner *planner, const struct select *outer,
+                                                const struct select *inner,
+                                                const struct node **out_left)
+{
+    struct correlation c = {.planner = planner, .outer = outer, .inner = inner};
+    bool is_plain = inner->where && !select_groups_rows(planner, inner) && !inner->qualify &&
+                    !inner->union_all && inner->offset == 0 &&
+                    (!inner->has_limit || inner->limit > 0);
+    struct node *rest = is_plain ? take_correlation(&c, inner->where) : NULL;
+    struct select *keys = c.outer_value ? plan_take(planner, sizeof(*keys)) : NULL;
+    struct item *key = keys ? plan_take(planner, sizeof(*key)) : NULL;
+    if (!key) {
+        return inner;
+    }
+    key->value = c.inner_value;
+    *keys = *inner;
+    keys->items = key;
+    keys->where = rest;
+    keys->order = NULL;
+    keys->has_limit = keys->distinct = false;
+    *out_left = c.outer_value;
+    return keys;
+}
+
+/* ---- planning ---- */
 
 /* The names of the outer SELECT are unknown inside. */
 static void explain_unknown_names(struct sql_errors *errors, size_t first)
 {
     for (struct sql_error *e = errors->list + first; e < errors->list + errors->count; e++) {
         if (strstr(e->text, "FROM has no stream") == e->text) {
-            (void)snprintf(e->hint, sizeof(e->hint), "%s",
-                           "a subquery cannot refer to the outer row: write x IN (SELECT y …), or "
-                           "JOIN the subquery");
+            (void)snprintf(
+                e->hint, sizeof(e->hint), "%s",
+                "a subquery cannot refer to the outer row, but for one a.k = b.k in EXISTS: "
+                "JOIN it, or use OVER (PARTITION BY k)");
         }
     }
 }
 
-static bool plan_subquery(struct planner *planner, const struct node *node,
-                          struct planned_subquery *out)
+static bool plan_subquery(struct planner *planner, const struct select *outer,
+                          const struct node *node, struct planned_subquery *out)
 {
     struct relation rows;
     size_t errors = planner->errors->count;
-    if (!plan_query(planner, node->query, NULL, &rows)) {
+    const struct select *query = is_among(node->name, " EXISTS ")
+                                     ? without_correlation(planner, outer, node->query, &out->outer)
+                                     : node->query;
+    if (!plan_query(planner, query, NULL, &rows)) {
         explain_unknown_names(planner->errors, errors);
         return false;
     }
@@ -54,7 +122,7 @@ bool plan_subqueries(struct planner *planner, const struct select *select)
     for (size_t i = 0; is_good && i < select->subqueries.count; i++) {
         struct planned_subquery *one = plan_take(planner, sizeof(*one));
         is_good = one && plan_has_depth(planner, select->place) &&
-                  plan_subquery(planner, select->subqueries.list[i], one);
+                  plan_subquery(planner, select, select->subqueries.list[i], one);
         if (is_good) {
             one->next = all;
             all = one;
@@ -113,8 +181,14 @@ struct expression *bind_subquery(struct binder *binder, const struct node *node)
         plan_error(planner, node->place, NULL, "this is not allowed in an expression");
         return NULL;
     }
-    if (is_among(node->name, " EXISTS ")) {
+    if (is_among(node->name, " EXISTS ") && !s->outer) {
         return subquery_exists(arena, s->op);
+    }
+    if (is_among(node->name, " EXISTS ")) {
+        struct node *in = made_call(planner, node->place, "IN", s->outer, NULL);
+        in->kind = NODE_QUERY;
+        in->query = node->query;
+        return bind_node(binder, made_call(planner, node->place, "IS TRUE", in, NULL));
     }
     struct expression *value = expression_column(arena, s->type, COLUMN_FIRST);
     if (!value || node->arguments.count == 0) {

@@ -15,6 +15,7 @@ struct windowing {
     int64_t shift_ms;
     bool is_delayed;           /* by delay_by() */
     const struct binder *rows; /* whose columns hide the names of bounds; NULL: none do */
+    const struct node *where;  /* that rows must pass before they enter it; may be NULL */
 };
 
 static enum bound bound_of(const struct node *node)
@@ -119,6 +120,21 @@ static bool sorts_all_by(struct binder *binder, const struct node *time)
     return true;
 }
 
+/* The sort replaces the rows' time, which ROWTIME must still name. */
+static bool save_row_time(struct planner *planner, struct place place, struct relation *rows)
+{
+    const struct item time = {.value = made_row_time(planner, place, 0)};
+    if (!relation_extend(planner, rows, &time)) {
+        return false;
+    }
+    rows->count--;
+    for (struct visible *c = rows->columns; c < rows->columns + rows->count; c++) {
+        c->index = c->index == COLUMN_TIME ? rows->width - 1 : c->index;
+        c->is_rowtime = false;
+    }
+    return true;
+}
+
 static bool find_shift(struct windowing *w, struct relation *rows)
 {
     struct binder binder = {.planner = w->planner, .relation = rows};
@@ -128,6 +144,9 @@ static bool find_shift(struct windowing *w, struct relation *rows)
     const struct node *time = w->window->time;
     const struct time_offset any = {true, 0, INT64_C(1) << 52};
     bool sorts_all = sorts_all_by(&binder, time);
+    if (sorts_all && (w->planner->failed || !save_row_time(w->planner, time->place, rows))) {
+        return false;
+    }
     struct time_offset offset = sorts_all ? any : time_attribute(&binder, time, "a window");
     bool delays = !sorts_all && w->planner->plan->rules >= SQL_RULES_2 && rows->clock &&
                   rows->clock == w->planner->watermark;
@@ -138,6 +157,9 @@ static bool find_shift(struct windowing *w, struct relation *rows)
     if (delays ? !delay_by(&binder, time, offset, rows)
                : !sort_by(&binder, time, offset.high_ms - offset.low_ms, rows)) {
         return false;
+    }
+    if (sorts_all && w->where) {
+        rows->feed->where = bind_boolean(&binder, w->where, "WHERE");
     }
     w->is_delayed = delays;
     rows->feed->time_sum = node_checksum(w->planner, 0, time);
@@ -347,7 +369,8 @@ bool query_take_window(struct query *query)
     bool is_source = groups_by_window(query->select);
     struct windowing w = {.planner = planner,
                           .window = is_source ? query->select->from->window : query->select->window,
-                          .rows = is_source ? NULL : &query->binder};
+                          .rows = is_source ? NULL : &query->binder,
+                          .where = query->select->where};
     if (!w.window) {
         return true;
     }

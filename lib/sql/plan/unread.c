@@ -7,8 +7,10 @@ static bool nodes_name(const struct nodes *nodes, struct bytes name);
 
 bool mentions_name(const struct node *node, struct bytes name)
 {
-    return node && (is_same_in_any_case(node->name, name) || mentions_name(node->parent, name) ||
-                    window_names(node->over, name) || nodes_name(&node->arguments, name));
+    return node && (is_same_in_any_case(node->name, name) ||
+                    (node->query && mentions_name(node->query->where, name)) ||
+                    mentions_name(node->parent, name) || window_names(node->over, name) ||
+                    nodes_name(&node->arguments, name));
 }
 
 static bool nodes_name(const struct nodes *nodes, struct bytes name)
