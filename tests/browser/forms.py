@@ -239,7 +239,7 @@ def sql_over_a_period(page):
         moments.append(datetime.datetime.now(datetime.UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z"))
         time.sleep(0.1)
     page.go("/sql")
-    page.fill({"SQL": "SELECT land, COUNT(*) AS n FROM sold GROUP BY land", "From": "a", "Until": "a"})
+    page.fill({"SQL": "SELECT land, COUNT(*) AS n FROM sold GROUP BY land ORDER BY n DESC", "From": "a", "Until": "a"})
     page.fill({"From time": moments[0], "Until time": moments[1]})
     page.click("button", "Run")
     page.see("Complete")

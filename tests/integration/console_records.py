@@ -129,13 +129,17 @@ def queries_show_current_rows(world):
     fill(world, "votes", [f'{{"n": {n}, "odd": {n % 2}}}' for n in range(3001)])
     with Live(world.admin) as live:
         def current(sql):
-            last = live.events("rows", live.finish("queries", sql=sql, until_now=True)[1]["watch"])[-1]
+            last = live.events("rows", live.finish("queries", sql=f"{sql} EMIT CHANGES", until_now=True)[1]["watch"])[-1]
             return sorted(int(row["values"][0]) for row in last["rows"]), last["skipped"]
         same(current("SELECT COUNT(*) FROM votes GROUP BY odd"), ([1500, 1501], 0), "totals")
         same(current("SELECT COUNT(*) FROM votes GROUP BY odd HAVING COUNT(*) <= 1500"), ([1500], 0), "a group that leaves")
         same(current("SELECT COUNT(*), ROWTIME FROM votes GROUP BY odd"), ([1500, 1501], 0), "totals that cannot be retracted")
         same(current("SELECT n FROM votes QUALIFY ROW_NUMBER() OVER (ORDER BY n DESC) <= 2"), ([2999, 3000], 0), "the top")
         same(current("SELECT COUNT(*) FROM votes WHERE n > 0 GROUP BY MOD(n, 1500)"), ([2] * 1000, 500), "more than a page shows")
+        rows, _ = live.finish("queries", sql="SELECT n FROM votes ORDER BY n DESC", until="2100-01-01")
+        same([int(row["values"][0]) for row in rows], list(range(3000, 2000, -1)), "the first final rows")
+    for until_now, errors in (True, 0), (False, 1):
+        same(len(world.admin("POST /sql/check", sql="SELECT n FROM votes ORDER BY n", until_now=until_now)["messages"]), errors, "errors")
 
 
 def a_repeated_put_is_stored_once(world):

@@ -57,6 +57,7 @@ def moments(cluster):
     ("NOT ROWTIME > {a}", range(100), 300),
     ("ROWTIME < {a} AND ROWTIME > {b}", [], 0),
     ("CAST(ROWTIME AS DATE) = DATE '2026-03-01'", [], 0),
+    ("ROWTIME < NOW() - INTERVAL '1' DAY", [], 0),
     ("FLOOR(ROWTIME TO HOUR) <= {a}", None, None),
 ])
 def test_a_condition_on_the_arrival_bounds_the_read(cluster, moments, condition, rows, read):
@@ -81,6 +82,10 @@ def test_every_reader_of_an_input_gets_its_records(cluster, moments):
     early, late = (f"SELECT n FROM history WHERE ROWTIME {sign} TIMESTAMP '{moments[0]}'" for sign in "<>")
     assert len(ask(cluster, f"{early} UNION ALL {late}")[0]) == 300
     assert len(ask(cluster, f"{early} UNION ALL SELECT n FROM history")[0]) == 400
+    early_max = f"SELECT MAX(n) FROM history WHERE ROWTIME < TIMESTAMP '{moments[0]}'"
+    assert ask(cluster, f"SELECT COUNT(*) AS n FROM history WHERE n > ({early_max})")[0] == [{"n": 200}]
+    assert ask(cluster, "SELECT COUNT(*) > 0 AS found FROM history WHERE ROWTIME >= (SELECT MAX(ROWTIME) FROM history)")[0] == [{"found": True}]
+    assert ask(cluster, f"SELECT COUNT(*) AS n FROM ({early}) a RIGHT JOIN history b ON a.n = b.n")[0] == [{"n": 300}]
     declared = "CREATE TABLE h (n INT, arrived AS PROCTIME()) WITH ('stream' = 'history');"
     rows, read = ask(cluster, f"{declared} SELECT n FROM (SELECT n, arrived AS t FROM h) WHERE t < TIMESTAMP '{moments[0]}'")
     assert len(rows) == read == 100
@@ -151,9 +156,17 @@ def test_limit_stops_the_read(cluster):
     assert len(rows) == 3 and read < 3000
 
 
+def test_a_period_has_its_own_fields(cluster):
+    cluster.create("grown", 1)
+    change = put(cluster, "grown", ({"n": n, "old": 1} for n in range(300)))
+    put(cluster, "grown", [{"n": 300, "added": 2}])
+    assert ask(cluster, "SELECT * FROM grown", "--from", change + "Z", "--until-now") == ([{"n": 300, "old": None, "added": 2}], 1)
+
+
 def test_an_empty_stream_has_no_rows(cluster):
     cluster.create("empty", 2)
     assert ask(cluster, "SELECT * FROM empty") == ([], 0)
+    assert ask(cluster, "SELECT COUNT(*) AS n FROM empty") == ([{"n": 0}], 0)
 
 
 def test_a_query_ends_although_producers_go_on(cluster):
@@ -164,15 +177,16 @@ def test_a_query_ends_although_producers_go_on(cluster):
 
 
 @pytest.mark.usefixtures("untidy")
-def test_ctrl_c_prints_no_partial_result(cluster):
-    slow = "SELECT COUNT(*) AS counted FROM untidy WHERE REGEXP_REPLACE(REPEAT(pad, 20), '[a-f]+', '') <> ''"
+@pytest.mark.parametrize("source", ["untidy", "(SELECT pad FROM untidy ORDER BY n LIMIT 30000)"], ids=["while it reads", "behind the end"])
+def test_ctrl_c_prints_no_partial_result(cluster, source):
+    slow = f"SELECT COUNT(*) AS counted FROM {source} WHERE REGEXP_REPLACE(REPEAT(pad, 20), '[a-f]+', '') <> ''"
     ours, theirs = pty.openpty()
     tty.setraw(theirs)
     with subprocess.Popen(["weir", "sql", "--until-now", "-c", slow], env=cluster.env, stdout=theirs, stderr=theirs) as query:
         os.close(theirs)
         shown = b""
         with contextlib.suppress(OSError), open(ours, "rb", buffering=0) as terminal:
-            while not re.search(rb"[1-9]\d* records read in \d+ s, up to 2", shown):
+            while not re.search(rb"[1-9]\d* records read in [1-9] s, up to 2", shown):
                 shown += terminal.read(65536)
             query.send_signal(signal.SIGINT)
             while part := terminal.read(65536):

@@ -159,7 +159,8 @@ bool live_recall_versions(const struct versions_request *request, const char *na
 struct sample_request {
     struct weir_client *client;
     const char *stream;
-    size_t most; /* records */
+    size_t most;           /* records */
+    uint64_t also_from_ms; /* as many are added from this time on, beside the oldest; 0: none */
     uint32_t timeout_ms;
     /* For records with a registry's header. NULL: they are sampled as they are. */
     const struct registry_choice *choice;

@@ -111,13 +111,16 @@ static enum weir_status sample_shard(struct sampling *s, struct weir_reader *rea
     return WEIR_OK;
 }
 
-static enum weir_status sample_shards(struct sampling *s, struct weir_error *error)
+static enum weir_status sample_shards(struct sampling *s, uint64_t from_ms,
+                                      struct weir_error *error)
 {
     struct weir_client *client = s->request->client;
     const char *name = s->request->stream;
     uint32_t timeout_ms = s->request->timeout_ms;
     struct sample *sample = s->sample;
-    const struct weir_reader_options from = {.from = WEIR_TRIM_HORIZON,
+    const struct weir_reader_options from = {.from = from_ms != 0 ? WEIR_AT_TIMESTAMP
+                                                                  : WEIR_TRIM_HORIZON,
+                                             .timestamp_ms = from_ms,
                                              .confirm_tip = true,
                                              .deaggregate = true,
                                              .read_bytes = 65536,
@@ -156,7 +159,11 @@ enum weir_status live_sample(struct sample_request *request, struct sample *samp
                              struct weir_error *error)
 {
     struct sampling s = {.request = request, .sample = sample, .most = request->most};
-    enum weir_status status = sample_shards(&s, error);
+    enum weir_status status = sample_shards(&s, 0, error);
+    if (status == WEIR_OK && request->also_from_ms != 0) {
+        s.most = request->most;
+        status = sample_shards(&s, request->also_from_ms, error);
+    }
     registry_close(s.registry);
     if (status == WEIR_OK && s.undecoded.status != STATUS_OK && !s.has_plain &&
         !sample_stated(sample)) {

@@ -73,6 +73,9 @@ struct plan_given sql_given(struct program *program);
 
 /* ---- rows for people and programs ---- */
 
+/* Refuses --csv where it cannot apply; the exit code. */
+int show_check_csv(const struct program *program, const struct plan *plan);
+
 struct show;
 /* At most so many rows. NULL: out of memory. */
 struct show *show_new(const struct program *program, const struct plan *plan, enum show_mode mode,
@@ -80,6 +83,7 @@ struct show *show_new(const struct program *program, const struct plan *plan, en
 void show_rows(struct show *show, size_t stream, const struct batch *rows);
 /* Prints what was gathered. False: the reader of our output has gone. */
 bool show_flush(struct show *show);
+bool show_wants_rows(const struct show *show); /* else it drops them */
 /* Before the last flush: prints a table that waits for its last row, unless the query has not `ended`. */
 void show_end(struct show *show, bool ended);
 uint64_t show_count(const struct show *show); /* rows, but for errors */

@@ -53,6 +53,11 @@ static enum status sample_into(struct program *program, const char *name, struct
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
     struct sample_request request = sample_request_of(program, name, &input->registry);
+    struct read_place from;
+    if (program->until_now && program->from != NULL &&
+        place_read(program->from, program->from_what, &from, &(struct error){0}) == STATUS_OK) {
+        request.also_from_ms = from.timestamp_ms; /* the period may have newer fields */
+    }
     if (live_sample(&request, sample, &why) != WEIR_OK) {
         return error_set(error, (enum status)why.status, "%s", why.text);
     }
@@ -204,7 +209,6 @@ static int check_as_json(const struct program *program, struct bytes code,
 struct running {
     const struct program *program;
     struct show *show;
-    uint64_t most;
     struct plan *plan;
     struct table_files *tables;
     struct live_counts counts;
@@ -302,17 +306,40 @@ static void print_progress_line(const struct running *running)
                      elapsed_ms / 1000, time[0] != '\0' ? ", up to " : "", time);
 }
 
-/* The end of the input may give millions of rows in one call, which only a failure stops. */
+/* The end of the input may take long and give millions of rows in one call, which only a failure stops. */
+static void abandon_if_unwanted(struct running *running)
+{
+    struct plan *plan = running->plan;
+    if (running->program->until_now && plan->output_count == 0 && !plan->flow.failed &&
+        (signals_received() != 0 || !show_wants_rows(running->show))) {
+        running->is_abandoned = true;
+        flow_fail(&plan->flow, "stopped");
+    }
+}
+
 static void on_rows(void *context, size_t stream, const struct batch *rows)
 {
     struct running *running = context;
-    if (signals_received() != 0 && running->program->until_now &&
-        running->plan->output_count == 0) {
-        running->is_abandoned = true;
-        flow_fail(&running->plan->flow, "stopped");
-        return;
+    if (!running->is_abandoned) {
+        show_rows(running->show, stream, rows);
     }
-    show_rows(running->show, stream, rows);
+    abandon_if_unwanted(running);
+}
+
+static void on_query_work(void *context)
+{
+    struct running *running = context;
+    abandon_if_unwanted(running);
+    if (running->has_line && clock_steady_ms() >= running->progress_ms + PROGRESS_EVERY_MS) {
+        running->progress_ms = clock_steady_ms();
+        print_progress_line(running);
+    }
+}
+
+static void on_heavy_query_row(void *context, bool begins)
+{
+    (void)begins;
+    abandon_if_unwanted(context);
 }
 
 static bool is_over(void *context)
@@ -329,7 +356,7 @@ static bool is_over(void *context)
         print_progress_line(running);
     }
     return !show_flush(running->show) || signals_received() != 0 ||
-           running->plan->flow.is_complete || show_count(running->show) >= running->most;
+           running->plan->flow.is_complete || !show_wants_rows(running->show);
 }
 
 static int take_until(const struct program *program, struct live_options *out)
@@ -413,8 +440,11 @@ static int run_and_report(struct running *running, const struct live_options *op
     running->has_line = program->until_now && !program->quiet && !running->shows_progress &&
                         isatty(STDERR_FILENO) != 0;
     running->begun_ms = clock_steady_ms();
+    const struct flow_host host = {on_query_work, on_heavy_query_row, running};
+    running->plan->flow.host = program->until_now ? &host : NULL;
     signals_take(NULL);
     bool has_failed = live_run(options, &error) != WEIR_OK && !running->is_abandoned;
+    running->plan->flow.host = NULL;
     bool is_stopped = program->until_now && signals_received() != 0;
     program_progress_end();
     show_end(running->show, !has_failed && !is_stopped);
@@ -439,7 +469,6 @@ int sql_run_plan(struct program *program, struct plan *plan, struct table_files 
                  enum show_mode mode, struct sql_stored stored)
 {
     struct running running = {.program = program,
-                              .most = UINT64_MAX,
                               .plan = plan,
                               .tables = tables,
                               .late_fields = track_late_fields(plan),
@@ -457,8 +486,9 @@ int sql_run_plan(struct program *program, struct plan *plan, struct table_files 
                                    .context = &running};
     struct weir_error error;
     struct error wrong;
-    if (program->count && args_number(program->count, "--count", 1, UINT64_MAX - 1, &running.most,
-                                      &wrong) != STATUS_OK) {
+    uint64_t most = UINT64_MAX;
+    if (program->count &&
+        args_number(program->count, "--count", 1, UINT64_MAX - 1, &most, &wrong) != STATUS_OK) {
         return program_fail(program, WEIR_INVALID, "%s", wrong.text);
     }
     char registry[REGISTRY_NAME_BYTES] = "";
@@ -471,7 +501,7 @@ int sql_run_plan(struct program *program, struct plan *plan, struct table_files 
         return program_error(program, &error);
     }
     options.schemas = buf_bytes(&schemas);
-    running.show = show_new(program, plan, mode, running.most);
+    running.show = show_new(program, plan, mode, most);
     int exit_code = running.show ? take_options(program, &options)
                                  : program_fail(program, WEIR_NO_MEMORY, "out of memory");
     exit_code =
@@ -482,23 +512,6 @@ int sql_run_plan(struct program *program, struct plan *plan, struct table_files 
     }
     show_free(running.show);
     return exit_code;
-}
-
-static int check_csv(const struct program *program, const struct plan *plan)
-{
-    const char *other = program->json                                         ? "--json"
-                        : args_given(&program->args, "--progress", 0) != NULL ? "--progress"
-                                                                              : NULL;
-    if (args_given(&program->args, "--csv", 0) == NULL) {
-        return EXIT_CODE_OK;
-    }
-    if (other != NULL) {
-        return program_fail(program, WEIR_INVALID, "--csv and %s exclude each other", other);
-    }
-    return plan->select != SIZE_MAX && !plan->streams[plan->select].deletion
-               ? EXIT_CODE_OK
-               : program_fail(program, WEIR_INVALID,
-                              "--csv needs a text that ends with a plain SELECT");
 }
 
 /* With --until-now, a query does not read what it writes. One that only prints stores no wrong row. */
@@ -557,7 +570,7 @@ int sql_run(struct program *program, const char *path, struct bytes code)
     if (args_given(&program->args, "--dry-run", 0) != NULL) {
         plan->output_count = 0;
     }
-    exit_code = exit_code == EXIT_CODE_OK ? check_csv(program, plan) : exit_code;
+    exit_code = exit_code == EXIT_CODE_OK ? show_check_csv(program, plan) : exit_code;
     exit_code = exit_code == EXIT_CODE_OK && !only_checks ? check_run(program, plan) : exit_code;
     exit_code = exit_code == EXIT_CODE_OK && !only_checks
                     ? sql_run_plan(program, plan, &tables, SHOW_ALL,

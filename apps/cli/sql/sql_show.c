@@ -33,6 +33,23 @@ struct show {
     bool has_several, is_quiet, marks_changes;
 };
 
+int show_check_csv(const struct program *program, const struct plan *plan)
+{
+    const char *other = program->json                                         ? "--json"
+                        : args_given(&program->args, "--progress", 0) != NULL ? "--progress"
+                                                                              : NULL;
+    if (args_given(&program->args, "--csv", 0) == NULL) {
+        return EXIT_CODE_OK;
+    }
+    if (other != NULL) {
+        return program_fail(program, WEIR_INVALID, "--csv and %s exclude each other", other);
+    }
+    return plan->select != SIZE_MAX && !plan->streams[plan->select].deletion
+               ? EXIT_CODE_OK
+               : program_fail(program, WEIR_INVALID,
+                              "--csv needs a text that ends with a plain SELECT");
+}
+
 static void begin_csv(struct show *show)
 {
     const struct plan_stream *of = &show->plan->streams[show->plan->select];
@@ -69,9 +86,7 @@ static enum show_form choose_show_form(const struct program *program, const stru
     if (program->json || !print_is_to_terminal()) {
         return ROWS_AS_JSON;
     }
-    /* In the Kinesis dialect, a row's time says which window it is of. */
-    bool is_answer = program->until_now && mode == SHOW_ALL && plan->select != SIZE_MAX &&
-                     plan->is_select_standard && plan->output_count == 0;
+    bool is_answer = mode == SHOW_ALL && plan->is_select_final && plan->output_count == 0;
     return is_answer ? ROWS_AS_PAGES : ROWS_AS_MOVING_TABLE;
 }
 
@@ -404,6 +419,11 @@ bool show_flush(struct show *show)
     show->out.out.size = 0;
     show->is_cut = !is_written;
     return is_written;
+}
+
+bool show_wants_rows(const struct show *show)
+{
+    return !show->is_cut && show->count < show->most;
 }
 
 void show_end(struct show *show, bool ended)
