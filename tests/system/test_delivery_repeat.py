@@ -1,4 +1,5 @@
 """Filters of deliveries, and periods that are delivered again."""
+import base64
 import datetime
 import json
 import time
@@ -6,6 +7,7 @@ import time
 import pytest
 
 from harness import unique, wait_for
+from harness.registry import Registry, avro, avro_record
 from harness.sql import lines
 
 pytestmark = pytest.mark.cluster(controllers=1, deliveries=1)
@@ -131,3 +133,26 @@ def test_a_filter_sees_split_records_and_may_leave_a_table_nothing(cluster, tmp_
     wait_for("the row", 60, lambda: d.counts().get("delivered") == 1)
     newest = max((tmp_path / "a/odd/metadata").glob("*.metadata.json"), key=lambda path: path.stat().st_mtime_ns)
     assert json.loads(newest.read_text())["snapshots"][-1]["summary"]["total-records"] == "1"
+
+
+def test_a_filter_sees_the_fields_of_avro(cluster, admin, tmp_path):
+    with Registry() as registry:
+        registry.define(cluster)
+        header = registry.add(avro_record("R", id="int", odd="boolean"))
+        d = Delivery(cluster, tmp_path, "--registry", "schemas", "--columns", "id int", "--filter", '{"odd": [true]}', shards=1)
+        for i in range(5):
+            admin.kinesis.put_record(StreamName=d.name, PartitionKey="k", Data=header + avro(i, i % 2 == 1))
+        wait_for("the counts", 60, lambda: [d.counts().get(name) for name in ("delivered", "filtered", "rejected")] == [2, 3, 0])
+
+
+def test_a_function_is_invoked_again_with_consent(cluster, subscriber):
+    name = unique("f")
+    cluster.create(name, 1)
+    cluster.run("weirctl", "delivery", "target", "create", name, "--function", subscriber.url)
+    cluster.run("weirctl", "delivery", "create", name, "--stream", name, "--invoke", name, "--from", "2099-01-01")
+    cluster.run("weir", "put", name, stdin=lines({"id": i} for i in range(4)))
+    repeat = "weirctl", "delivery", "repeat", name, "--from", "1h", "--until", now(), "--filter", '{"id": [2, 4]}'
+    cluster.run("weir", "put", name, stdin=lines([{"id": 4}]))
+    assert "--accept-repeats" in cluster.run(*repeat, check=False).stderr
+    cluster.run(*repeat, "--accept-repeats")
+    assert [json.loads(base64.b64decode(r["kinesis"]["data"])) for request in subscriber.requests for r in json.loads(request.body)["Records"]] == [{"id": 2}]

@@ -13,6 +13,7 @@ pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
 main = pytest.mark.main
 
 TABLE = "CREATE TABLE f (id INT, k INT, ts TIMESTAMP(3), WATERMARK FOR ts AS ts - INTERVAL '2' SECOND IDLE NONE) WITH ('stream' = '%s');"
+BY_ARRIVAL = "CREATE TABLE f (id INT, k INT) WITH ('stream' = '%s');"
 TEN = "INTERVAL '10' SECOND"
 TUMBLE = f"SELECT window_end, k, COUNT(*) AS n FROM TABLE(TUMBLE(TABLE f, DESCRIPTOR(ts), {TEN})) GROUP BY window_start, window_end, k"
 OVER = "SELECT id, SUM(id) OVER (PARTITION BY k ORDER BY ts %s PRECEDING) AS n FROM f"
@@ -48,11 +49,11 @@ def now():
 class Scene:
     """An application for each query, over one stream whose records have the event times `ts(id)`."""
 
-    def __init__(self, cluster, queries, ts=stamp, tasks="1"):
+    def __init__(self, cluster, queries, ts=stamp, tasks="1", table=TABLE):
         self.cluster, self.stream, self.ts, self.count = cluster, unique("f"), ts, 0
         cluster.create(self.stream, 1)
         self.names = {kind: unique(kind).replace("-", "_") for kind in queries}
-        self.sql = {kind: TABLE % self.stream + output(self.names[kind], query) for kind, query in queries.items()}
+        self.sql = {kind: table % self.stream + output(self.names[kind], query) for kind, query in queries.items()}
         for kind, name in self.names.items():
             cluster.create(name, 1)
             self.control("create", kind, "--from", "trim-horizon", "--tasks", tasks)
@@ -119,6 +120,10 @@ def test_a_new_application_and_a_query_fill_windows_but_no_totals(cluster):
     assert rows_of(cluster, windows) == later["tumble"] and dict(rows_of(cluster, totals)) == {0: 11, 1: 11, 2: 12}
     printed = cluster.run("weir", "sql", "-c", TABLE % scene.stream + TUMBLE + " LIMIT 3", "--from", start).stdout
     assert [tuple(json.loads(line)["row"].values()) for line in printed.splitlines()] == later["tumble"][:3]
+    final = cluster.run("weir", "sql", "-c", TABLE % scene.stream + TUMBLE, "--from", start, "--until-now")
+    assert sum(json.loads(line)["row"]["n"] for line in final.stdout.splitlines()) == 34 and "EMIT CHANGES" in final.stderr
+    whole = cluster.run("weir", "sql", "-c", TABLE % scene.stream + TUMBLE + " EMIT CHANGES", "--from", start, "--until-now").stdout
+    assert [tuple(json.loads(line)["row"].values()) for line in whole.splitlines()][:-1] == later["tumble"]
 
 
 def test_a_period_gives_the_rows_that_were_due_in_it(cluster):
@@ -148,17 +153,15 @@ def test_divided_tasks_start_again_and_survive_a_crash(own_cluster):
     scene.expect("tumble", both["tumble"], [*later["tumble"], (scene.ts(210) + ".000", 2, 1)])
 
 
-@pytest.mark.parametrize("window", ["TUMBLE(ts, INTERVAL '1' MINUTE)", "STEP(f.ROWTIME BY INTERVAL '20' SECOND)"], ids=["event", "arrival"])
-def test_a_restart_at_latest_keeps_the_open_window_whole(cluster, window):
+def test_a_restart_at_latest_keeps_the_open_window_whole(cluster):
     base = time.time() // 60 * 60 - 120
-    scene = Scene(cluster, {"open": f"SELECT COUNT(*) AS n FROM f GROUP BY {window}"}, lambda i: moment(base + i)[:19].replace("T", " "))
-    time.sleep(20.2 - time.time() % 20)
+    scene = Scene(cluster, {"open": "SELECT COUNT(*) AS n FROM f GROUP BY TUMBLE(ts, INTERVAL '1' MINUTE)"},
+                  lambda i: moment(base + i)[:19].replace("T", " "))
     scene.put(range(5))
     time.sleep(1.5)
     scene.control("update", "open", "--from", "latest")
     scene.put([5, 6, 70])
-    wait_for("the rows", 60, lambda: sum(n for n, in scene.rows("open")) >= 7)
-    assert scene.rows("open")[0][0] >= 7
+    assert wait_for("the row", 60, lambda: scene.rows("open")) == [(7,)]
 
 
 def test_it_reads_as_far_back_as_the_window_needs(own_cluster, monkeypatch):
@@ -194,3 +197,37 @@ def test_windows_with_expired_records_are_left_out(own_cluster, monkeypatch):
     scene.expect("plain", both["plain"], both["plain"][27:])
     wait_for("the last row", 60, lambda: scene.rows("range")[len(both["range"]):][-1:] == both["range"][-1:])
     assert set(scene.rows("range")) == set(both["range"])
+
+
+def test_windows_by_arrival_and_stagger_windows_are_written_as_before(cluster):
+    scene = Scene(cluster, {
+        "step": "SELECT MIN(id) AS a, COUNT(*) AS n FROM f GROUP BY STEP(f.ROWTIME BY INTERVAL '2' SECOND)",
+        "stagger": "SELECT MIN(id) AS a, COUNT(*) AS n FROM f WINDOWED BY STAGGER (PARTITION BY k RANGE INTERVAL '2' SECOND)"}, table=BY_ARRIVAL)
+    times = [scene.put([i]) or now() for i in range(30)]
+    wait_for("all windows", 60, lambda: all(sum(n for _, n in scene.rows(kind)) == 30 for kind in scene.names))
+    for kind in scene.names:
+        first = scene.rows(kind)
+        scene.control("update", kind, "--from", times[15])
+        wait_for("the last window", 60, lambda kind=kind, first=first: scene.rows(kind)[len(first):][-1:] == first[-1:])
+        again = scene.rows(kind)[len(first):]
+        assert again == first[-len(again):] and sum(n for _, n in again) >= 14
+
+
+def test_a_start_at_now_in_the_api_fills_the_open_window(cluster, admin):
+    name, api, arn = unique("api"), admin.kinesisanalytics, "arn:aws:kinesis:us-east-1:123456789012:stream/"
+    role = {"RoleARN": "arn:aws:iam::123456789012:role/analytics"}
+    for stream in name, f"{name}-out":
+        cluster.create(stream, 1)
+    schema = {"RecordFormat": {"RecordFormatType": "JSON", "MappingParameters": {"JSONMappingParameters": {"RecordRowPath": "$"}}},
+              "RecordColumns": [{"Name": "ID", "SqlType": "INTEGER", "Mapping": "$.id"}]}
+    api.create_application(
+        ApplicationName=name,
+        ApplicationCode="CREATE STREAM O (n INTEGER);"
+                        "CREATE PUMP p AS INSERT INTO O SELECT STREAM COUNT(*) OVER (RANGE INTERVAL '1' HOUR PRECEDING) FROM S_001",
+        Inputs=[{"NamePrefix": "S", "KinesisStreamsInput": {"ResourceARN": arn + name, **role}, "InputSchema": schema}],
+        Outputs=[{"Name": "O", "KinesisStreamsOutput": {"ResourceARN": f"{arn}{name}-out", **role}, "DestinationSchema": {"RecordFormatType": "JSON"}}])
+    cluster.run("weir", "put", name, stdin=lines({"id": i} for i in range(5)))
+    now()
+    api.start_application(ApplicationName=name, InputConfigurations=[{"Id": "1.1", "InputStartingPositionConfiguration": {"InputStartingPosition": "NOW"}}])
+    cluster.run("weir", "put", name, stdin=lines([{"id": 5}]))
+    assert wait_for("a row", 60, lambda: rows_of(cluster, f"{name}-out")) == [(6,)]

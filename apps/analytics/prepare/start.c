@@ -125,7 +125,8 @@ static int64_t event_time_at_start(const struct start_request *r, int64_t create
     int64_t back_ms = LOOK_BACK_MS, time_ms = INT64_MIN;
     for (int i = 0; i < LOOKS && time_ms == INT64_MIN; i++, back_ms *= LOOK_FACTOR) {
         time_ms = look_at(r, until_ms - back_ms, until_ms).low;
-        if (until_ms - back_ms <= created_ms) {
+        if (until_ms - back_ms <= created_ms ||
+            (r->kind == START_FROM_LATEST && back_ms * LOOK_FACTOR > LIVE_LAG_MS)) {
             break;
         }
     }
@@ -262,17 +263,20 @@ enum weir_status start_find(const struct start_request *r, struct start_plan *ou
     if (!needs.has_windows && !(needs.endless && r->kind == START_FROM_TIME && r->began_ms != 0)) {
         return WEIR_OK;
     }
+    if (r->kind == START_FROM_LATEST) { /* its windows are open, so none has been written */
+        plan_fill(r, &needs, 0, out);
+        return WEIR_OK;
+    }
     if (retention_of_streams(r, &inputs, error) != WEIR_OK) {
         return error->status;
     }
-    if (r->kind != START_FROM_OLDEST) {
+    if (r->kind == START_FROM_TIME) {
         plan_fill(r, &needs, inputs.created_ms, out);
     }
     const int64_t read_ms = out->start.read_ms != 0      ? out->start.read_ms
                             : r->kind == START_FROM_TIME ? r->time_ms
                                                          : ALL_RECORDS;
-    if (inputs.retained_ms <= read_ms || r->kind == START_FROM_LATEST ||
-        r->plan->output_count == 0) {
+    if (inputs.retained_ms <= read_ms || r->plan->output_count == 0) {
         return WEIR_OK;
     }
     if (needs.endless && r->kind == START_FROM_TIME && r->began_ms != 0 &&

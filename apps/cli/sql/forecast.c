@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "apps/analytics/live/shape.h"
 #include "apps/analytics/live/start.h"
 #include "apps/cli/common/text.h"
 #include "base/cleanup.h"
@@ -106,11 +107,18 @@ void forecast_start(const struct program *program, const struct plan *plan,
     }
 }
 
+static bool has_fixed_windows(const struct op *op)
+{
+    return op->kind->oldest_start && !op->is_open_ended;
+}
+
 /* A final SELECT asks about the records of its period, as one of a database would, and writes nothing. */
 int forecast_fill_windows(struct program *program, struct sql_stored text,
                           struct live_options *options)
 {
     const struct plan *plan = options->plan;
+    const bool writes_all = options->has_from && options->from.from == WEIR_TRIM_HORIZON &&
+                            plan->output_count > 0 && !text.given->is_bounded;
     const struct start_request request = {.client = program->client,
                                           .timeout_ms = program->timeout_ms,
                                           .plan = plan,
@@ -119,7 +127,7 @@ int forecast_fill_windows(struct program *program, struct sql_stored text,
                                           .registry = options->registry,
                                           .schemas = options->schemas,
                                           .tables = options->tables,
-                                          .kind = START_FROM_TIME,
+                                          .kind = writes_all ? START_FROM_OLDEST : START_FROM_TIME,
                                           .time_ms = !options->has_from ? start_time_of_text(plan)
                                                      : options->from.from == WEIR_AT_TIMESTAMP
                                                          ? (int64_t)options->from.timestamp_ms
@@ -137,7 +145,14 @@ int forecast_fill_windows(struct program *program, struct sql_stored text,
                 NAME_ARGUMENTS(stream->outputs->target));
         }
     }
-    if (request.time_ms == 0 || plan->is_select_final) {
+    if (plan->is_select_final && request.time_ms != 0 && !program->quiet &&
+        shape_find(plan, has_fixed_windows)) {
+        (void)fprintf(
+            stderr,
+            "%s: note: the first window has only the records from --from on; with EMIT CHANGES it is whole\n",
+            program->name);
+    }
+    if ((request.time_ms == 0 && !writes_all) || plan->is_select_final) {
         return EXIT_CODE_OK;
     }
     if (start_find(&request, &found, &error) != WEIR_OK) {
