@@ -9,19 +9,19 @@ static bool ignore(void *context, struct bytes lines)
     return true;
 }
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+static void plan_and_run(const uint8_t *data, size_t size, const struct plan_given *given)
 {
     const uint8_t *zero = size > 0 ? memchr(data, 0, size) : NULL;
     size_t length = zero ? (size_t)(zero - data) : size;
     struct sql_errors errors = {0};
-    struct plan *plan = plan_new(bytes_of(data, length), NULL, &errors);
+    struct plan *plan = plan_new(bytes_of(data, length), given, &errors);
     if (!plan) {
         struct buf text = {0};
         for (size_t i = 0; i < errors.count; i++) {
             sql_error_print(&errors.list[i], "sql", bytes_of(data, length), &text);
         }
         buf_release(&text);
-        return 0;
+        return;
     }
     struct buf text = {0};
     plan_explain(plan, &text);
@@ -33,5 +33,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     replay_free(replay);
     buf_release(&text);
     plan_free(plan);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    plan_and_run(data, size, NULL);
+    plan_and_run(data, size, &(struct plan_given){.is_bounded = true});
     return 0;
 }
