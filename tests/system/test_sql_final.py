@@ -186,3 +186,8 @@ def test_a_query_writes_its_final_rows(history):
 def test_the_declaration_that_discover_prints_allows_questions(history):
     declaration = history.cluster.run("weir", "sql", "discover", "orders").stdout
     assert rows_of(history.ask(f'{declaration} SELECT COUNT(*) FROM "orders"')) == [(400,)]
+
+
+def test_a_quiet_query_still_counts_its_errors(history):
+    done = history.cluster.run("weir", "sql", "--until-now", "--quiet", "-c", "SELECT COUNT(1 / id) FROM orders")
+    assert rows_of(done) == [(399,)] and "with errors: 1" in done.stderr

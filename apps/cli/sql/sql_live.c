@@ -461,6 +461,10 @@ static int run_and_report(struct running *running, const struct live_options *op
     }
     if (!program->quiet && !running->shows_progress) {
         print_summary(mode, &running->counts, show_count(running->show));
+    } else if (program->quiet && running->plan->is_select_final && running->counts.errors > 0) {
+        (void)fprintf(
+            stderr, "%s: warning: the answer leaves out records or rows with errors: %" PRIu64 "\n",
+            program->name, running->counts.errors);
     }
     return exit_code;
 }

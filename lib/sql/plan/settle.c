@@ -33,8 +33,8 @@ void statements_choose_dialects(const struct planner *planner, struct script *sc
     for (struct statement *s = script->statements; s && planner->plan->rules >= SQL_RULES_9;
          s = s->next) {
         if (s->kind == STATEMENT_SELECT && s->dialect == DIALECT_EITHER) {
-            s->may_be_standard = is_kinesis;
-            s->dialect = is_kinesis ? DIALECT_KINESIS : DIALECT_STANDARD;
+            bool is_bounded = planner->given && planner->given->is_bounded;
+            s->dialect = is_kinesis && !is_bounded ? DIALECT_KINESIS : DIALECT_STANDARD;
             script->has_standard |= !is_kinesis;
         }
     }

@@ -114,7 +114,7 @@ static void trial_end(struct plan *plan, const struct before_trial *before)
 }
 
 struct tried {
-    bool is_valid, is_updating, has_warnings;
+    bool is_valid, is_updating;
 };
 
 /* Plans the query and discards the result. Sets needs_event_time. */
@@ -125,8 +125,7 @@ static struct tried try_out(struct planner *planner, const struct select *select
     struct planner trial = trial_of(planner, errors);
     struct relation rows;
     bool is_valid = plan_query(&trial, select, NULL, &rows) && !trial.failed;
-    const struct tried tried = {is_valid, is_valid && rows.is_updating,
-                                planner->plan->warnings.count > before.warning_count};
+    const struct tried tried = {is_valid, is_valid && rows.is_updating};
     planner->needs_event_time = trial.needs_event_time;
     trial_end(planner->plan, &before);
     return tried;
@@ -172,10 +171,6 @@ static void choose_final(struct planner *planner, const struct statement *s,
                          const struct target *target)
 {
     struct sql_errors ignored = {0};
-    if (is_bounded_statement(planner, s) && s->may_be_standard) {
-        const struct tried as_kinesis = try_out(planner, s->select, &ignored);
-        planner->is_standard = !as_kinesis.is_valid || as_kinesis.has_warnings;
-    }
     bool is_final = is_bounded_statement(planner, s) && planner->is_standard;
     planner->has_no_late_rows = is_final;
     planner->has_late_rows |= !is_final;

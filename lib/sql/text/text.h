@@ -376,7 +376,6 @@ struct statement {
     struct place place, name_place, target_place;
     enum dialect dialect;
     bool emits_changes;           /* it says EMIT CHANGES */
-    bool may_be_standard;         /* a plain SELECT that has the dialect of other statements */
     bool replace, is_conditional; /* OR REPLACE; IF [NOT] EXISTS */
     bool is_materialized;         /* of a view: it is a stream, too */
     bool is_read_only;            /* CREATE SOURCE STREAM */
