@@ -64,21 +64,71 @@ static void judge_warm_throughput(struct judge *judge, const char *metrics)
     }
 }
 
+/* Large ones come first, and each is named. One finding stands for all small ones. */
 static void judge_uncompacted(struct judge *judge, const char *metrics)
 {
-    char stream[PROM_LABEL_BYTES], size[TEXT_SIZE_BYTES];
+    const bool is_available = prom_max(metrics, "weir_compaction_available") > 0;
+    char stream[PROM_LABEL_BYTES], size[TEXT_SIZE_BYTES], todo[JUDGE_TEXT_BYTES], others[64] = "";
     double bytes = 0;
-    while (prom_next(&metrics, "weir_stream_uncompacted_bytes", "stream", stream, &bytes)) {
-        if (bytes >= FLOW_LARGE_STREAM_BYTES) {
-            text_size((uint64_t)bytes, size);
-            judge_add(
-                judge,
-                ABOUT(CODE(topic_not_compacted), "stream", stream, "weirctl stream describe "),
-                WARNING,
-                "if old records may expire, set cleanup.policy=compact,delete with weirctl stream kafka",
-                "stream %s has %s and keeps growing: with cleanup.policy=compact, Weir keeps every record",
-                stream, size);
+    while (prom_next(&metrics, "weir_stream_uncompacted_bytes", "stream", stream, &bytes) &&
+           (is_available || bytes >= FLOW_LARGE_STREAM_BYTES)) {
+        unsigned more = 0;
+        char other[PROM_LABEL_BYTES];
+        while (
+            bytes < FLOW_LARGE_STREAM_BYTES &&
+            prom_next(&metrics, "weir_stream_uncompacted_bytes", "stream", other, &(double){0})) {
+            (void)snprintf(others, sizeof(others), " (nor are %u more)", ++more);
         }
+        text_size((uint64_t)bytes, size);
+        (void)snprintf(
+            todo, sizeof(todo),
+            "%srun weirctl stream compact %s; or, to keep every record, set cleanup.policy=delete and retention.ms=-1",
+            is_available ? "" : "finish the upgrade, and ", stream);
+        judge_add(
+            judge, ABOUT(CODE(topic_not_compacted), "stream", stream, "weirctl stream describe "),
+            WARNING, todo,
+            "topic %s has %s and is not compacted%s, because an earlier release promised to keep its records",
+            stream, size, others);
+    }
+}
+
+/* The samples are those of shards. */
+static void judge_late_compaction(struct judge *judge, const char *metrics, bool is_overdue)
+{
+    const char *metric =
+        is_overdue ? "weir_compaction_overdue_seconds" : "weir_compaction_waiting_seconds";
+    const char *code = is_overdue ? CODE(compaction_overdue) : CODE(compaction_waiting);
+    const char *again = metrics;
+    char stream[PROM_LABEL_BYTES], cause[PROM_LABEL_BYTES], late[DURATION_BYTES];
+    double seconds = 0;
+    while (prom_next(&metrics, metric, "stream", stream, &seconds) &&
+           prom_next(&again, metric, "cause", cause, &seconds)) {
+        judge_duration((uint64_t)(seconds * 1000), late);
+        if (!judge_has(judge, code, stream)) {
+            judge_add(
+                judge, ABOUT(code, "stream", stream, "weirctl stream describe "), WARNING,
+                "remove the cause, and it continues by itself; a reader must catch up or be deleted",
+                "the compaction of topic %s %s %s: %s", stream,
+                is_overdue ? "exceeds max.compaction.lag.ms by" : "has waited for", late, cause);
+        }
+    }
+}
+
+static void judge_tombstones(struct judge *judge, const char *metrics)
+{
+    static const char metric[] = "weir_application_past_tombstones_seconds";
+    const char *again = metrics;
+    char stream[PROM_LABEL_BYTES], reader[PROM_LABEL_BYTES], lag[DURATION_BYTES];
+    double seconds = 0;
+    while (prom_next(&metrics, metric, "stream", stream, &seconds) &&
+           prom_next(&again, metric, "application", reader, &seconds)) {
+        judge_duration((uint64_t)(seconds * 1000), lag);
+        judge_add(
+            judge, ABOUT(CODE(tombstones_at_risk), "stream", stream, "weirctl stream describe "),
+            WARNING,
+            "raise delete.retention.ms; if it keeps a table and has paused, build that again from the beginning",
+            "%s is %s behind in topic %s, longer than delete.retention.ms, so it may miss tombstones",
+            reader, lag, stream);
     }
 }
 
@@ -217,6 +267,9 @@ void judge_resources(struct judge *judge, const char *name, const char *metrics)
         judge_controller_space(judge, name, metrics);
         judge_warm_throughput(judge, metrics);
         judge_uncompacted(judge, metrics);
+        judge_late_compaction(judge, metrics, true);
+        judge_late_compaction(judge, metrics, false);
+        judge_tombstones(judge, metrics);
         judge_unbounded(judge, metrics);
         judge_teams(judge, metrics);
         judge_uncounted(judge, metrics);

@@ -5,6 +5,7 @@
 
 #include "base/cleanup.h"
 #include "client/admin/admin.h"
+#include "client/admin/stream_details.h"
 
 /* What the message points to. */
 struct change {
@@ -179,6 +180,32 @@ enum weir_status weir_stream_change(struct weir_client *client, const char *name
     return change(client, name, from, ADMIN_WAIT(from->timeout_ms, NULL, error));
 }
 
+static enum weir_status change_topic(struct weir_client *client, const char *name,
+                                     Weir__KafkaChange *kafka, const struct weir_kafka_change *from,
+                                     struct weir_error *error)
+{
+    Weir__StreamControl body = WEIR__STREAM_CONTROL__INIT;
+    body.name = admin_text(name);
+    body.kind_case = WEIR__STREAM_CONTROL__KIND_KAFKA;
+    body.kafka = kafka;
+    const struct admin_question question = {.method = RPC_STREAM_CONTROL,
+                                            .body = &body.base,
+                                            .changes = true,
+                                            .stream = name,
+                                            .then = from->no_wait ? NULL : admin_wait,
+                                            .wait = &until_known};
+    return admin_ask(client, &question, ADMIN_WAIT(from->timeout_ms, NULL, error));
+}
+
+enum weir_status admin_stream_compact(struct weir_client *client, const char *name,
+                                      const struct weir_kafka_change *how, struct weir_error *error)
+{
+    Weir__KafkaChange kafka = WEIR__KAFKA_CHANGE__INIT;
+    kafka.action = WEIR__KAFKA_CHANGE__ACTION__SETTINGS;
+    kafka.starts_compaction = true;
+    return change_topic(client, name, &kafka, how, error);
+}
+
 enum weir_status weir_stream_kafka(struct weir_client *client, const char *name,
                                    const struct weir_kafka_change *from, struct weir_error *error)
 {
@@ -201,15 +228,5 @@ enum weir_status weir_stream_kafka(struct weir_client *client, const char *name,
             kafka.set[kafka.n_set++] = &set[i];
         }
     }
-    Weir__StreamControl body = WEIR__STREAM_CONTROL__INIT;
-    body.name = admin_text(name);
-    body.kind_case = WEIR__STREAM_CONTROL__KIND_KAFKA;
-    body.kafka = &kafka;
-    const struct admin_question question = {.method = RPC_STREAM_CONTROL,
-                                            .body = &body.base,
-                                            .changes = true,
-                                            .stream = name,
-                                            .then = from->no_wait ? NULL : admin_wait,
-                                            .wait = &until_known};
-    return admin_ask(client, &question, ADMIN_WAIT(from->timeout_ms, NULL, error));
+    return change_topic(client, name, &kafka, from, error);
 }

@@ -11,6 +11,12 @@ const Weir__StreamAttributes *admin_stream_attributes(const struct weir_stream *
  * `status_known`, in Unix milliseconds. 0: there is none. */
 uint64_t admin_stream_deleted_ms(const struct weir_stream *stream);
 
+struct weir_kafka_change;
+/* Starts the compaction of a compact topic of an earlier release. Of `how`, only the waiting counts. */
+enum weir_status admin_stream_compact(struct weir_client *client, const char *name,
+                                      const struct weir_kafka_change *how,
+                                      struct weir_error *error);
+
 /* For a result of weir_stream_list(): how many shards of list->streams[index] take records. */
 uint32_t admin_open_shards(const struct weir_stream_list *list, size_t index);
 /* The same: whether it is a Kafka topic. */

@@ -9,6 +9,7 @@
 #include "controller/context/context.h"
 #include "proto/schema/archive.pb-c.h"
 #include "proto/schema/balance.pb-c.h"
+#include "proto/schema/compaction.pb-c.h"
 #include "proto/schema/definition.pb-c.h"
 #include "proto/schema/escrow.pb-c.h"
 #include "proto/schema/flow.pb-c.h"

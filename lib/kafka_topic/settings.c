@@ -283,7 +283,8 @@ static bool compacts_after(const Weir__StreamAttributes *stream, const Weir__Kaf
 {
     return kafka_list_has(value_after(stream, change, POLICY), bytes_of_string("compact")) &&
            (!kafka_compaction_is_withheld(stream->kafka) || change->starts_compaction ||
-            number_of(value_after(stream, change, ERASURE)) != INT64_MAX);
+            (is_named(change, ERASURE) &&
+             number_of(value_after(stream, change, ERASURE)) != INT64_MAX));
 }
 
 struct kafka_admission kafka_admission_of(const Weir__KafkaTopic *topic)
@@ -390,6 +391,9 @@ unsigned kafka_change_needs(const Weir__StreamAttributes *stream, uint32_t hours
     if (after.retention_hours > hours || size_after > size ||
         (of_retention > 0 && (needs & KAFKA_NEEDS_SHORTER) == 0)) {
         needs |= KAFKA_NEEDS_LONGER;
+    }
+    if (after.compacts && stream->kafka != NULL && !stream->kafka->compacts) {
+        needs |= KAFKA_NEEDS_SHORTER; /* it removes records */
     }
     bool switches = stream->kafka == NULL || change->action == WEIR__KAFKA_CHANGE__ACTION__OFF;
     return switches || others > 0 || needs == 0 ? needs | KAFKA_NEEDS_MODE : needs;

@@ -38,6 +38,12 @@ def franz_go():
     return [need_program("go-kafka")]
 
 
+def kafka_go():
+    """It only reads."""
+    tool("go")
+    return [need_program("go-producers")]
+
+
 def kafkajs(program="kafka_lines.cjs"):
     """It has no codec but gzip."""
     folder = os.path.join(TREE, "build", "community-js")

@@ -25,6 +25,7 @@ LIBRARIES = {
     "local": ("one.xml", "-Dgroup=com.amazonaws", "-Dartifact=DynamoDBLocal", "-Dwanted=2.6.1"),
     "kafka": ("kafka.xml",),
     "kafka-broker": ("one.xml", "-Dgroup=org.apache.kafka", "-Dartifact=kafka_2.13", "-Dwanted=4.4.0"),
+    "kafka-streams": ("one.xml", "-Dgroup=org.apache.kafka", "-Dartifact=kafka-streams", "-Dwanted=4.4.0"),
     "mirror": ("mirror.xml",),
     "flink": ("flink.xml",),
     "flink-sql": ("flink-sql.xml",),

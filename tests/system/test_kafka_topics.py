@@ -230,14 +230,14 @@ def test_a_topic_and_its_stream_have_one_retention(cluster, kafka):
 
     assert alter(connection, name, (SUBTRACT, "cleanup.policy", "delete")).error_code == 0
     assert retention() == (FOREVER, None)
-    wait_for("health can see its size", 30, lambda: f'weir_stream_uncompacted_bytes{{stream="{name}"}}' in ctl(cluster, "metrics controller-1").stdout)
-    assert "keeps every record forever" in ctl(cluster, f"stream describe {name}").stdout
+    assert describe(cluster, name)["kafka"]["is_compacted"] and f'_bytes{{stream="{name}"}}' not in "".join(
+        line for line in ctl(cluster, "metrics controller-1").stdout.splitlines() if line.startswith("weir_stream_un"))
     for command in f"stream retention {name} 2d", f"stream retention-size {name} 1GiB":
         assert "cleanup.policy=compact" in refusal(cluster, settled(command))
     ctl(cluster, f"stream kafka {name} on --unset cleanup.policy --set retention.ms=1")
     assert retention() == (1, 3 << 20)
     assert describe(cluster, name)["kafka"]["settings"] == {"retention.bytes": "3000000", "retention.ms": "1", "segment.ms": "5000"}
-    assert "does not compact" in refusal(cluster, f"stream kafka {name} on --set max.compaction.lag.ms=5 --set cleanup.policy=compact,delete")
+    assert not describe(cluster, name)["kafka"]["is_compacted"]
 
 
 def test_what_a_mirror_copies_is_taken_and_enforced(cluster, kafka):
@@ -253,8 +253,7 @@ def test_what_a_mirror_copies_is_taken_and_enforced(cluster, kafka):
     assert [outcome(b"x", created_ms=now_ms + hours * hour_ms) for hours in (-25, -23, 23, 25)] == [INVALID_TIMESTAMP, 0, 0, INVALID_TIMESTAMP]
     assert [outcome(b"x" * 2000), outcome(b"x" * 2000, codec="gzip"), outcome(b"x" * (11 << 20))] == [0, INVALID_RECORD, TOO_LARGE]
     assert alter(leader, name, (SET, "segment.ms", "5000"), (DELETE, "of.a.later.kafka", None)).error_code == 0
-    for validate_only in True, False:
-        assert "erases nothing" in alter(leader, name, (APPEND, "cleanup.policy", "compact"), validate_only=validate_only).error_message
+    assert alter(leader, name, (APPEND, "cleanup.policy", "compact"), validate_only=True).error_code == 0
     assert settings_of(leader, name).items() >= (settings | {"segment.ms": "5000", "cleanup.policy": "delete"}).items()
 
     def is_unbounded():

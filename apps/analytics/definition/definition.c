@@ -286,6 +286,7 @@ static void code_report(struct codec *c, void *object)
     NUMBER(c, "time_ms", report->time_ms);
     NUMBER(c, "version", report->version);
     NUMBER(c, "from_ms", report->from_ms);
+    OPTIONAL_NUMBER(c, "needs_ms", report->needs_ms);
     NUMBER(c, "revision", report->revision);
     (void)code_string(c, "trouble", report->trouble, sizeof(report->trouble));
     NUMBER(c, "is_advice", report->is_advice);

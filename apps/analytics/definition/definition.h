@@ -175,6 +175,7 @@ struct definition_report {
     uint64_t gaps, gap_ms; /* in its input, that this worker has met; the time since the last */
     bool is_for_gaps;      /* it is not the coordinator's, so only its gaps count */
     int64_t from_ms;       /* from when its windows in event time need records; 0: unknown */
+    int64_t needs_ms;      /* no task reads earlier records again, even after a crash; 0: unknown */
     bool is_undrained;     /* as in its checkpoint */
     uint32_t spared;       /* likewise, of the outputs of `version` */
     uint32_t revision;     /* the newest that the worker runs; 0 up to bc0af23f */

@@ -195,7 +195,7 @@ static const char *find_obstacle(const struct preparation *p, const struct forec
     if (forecast->lost > 0) {
         const struct bytes text = arena_format(
             &p->plan->arena,
-            "the state of the %s of line %u would be lost: it changes, and its input has expired in part",
+            "the state of the %s of line %u would be lost: it changes, and its input has expired in part or is compacted",
             forecast->states[0].name, forecast->states[0].line);
         return text.data ? (const char *)text.data : "state would be lost";
     }

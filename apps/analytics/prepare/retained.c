@@ -119,6 +119,13 @@ static struct retained find_retained(const struct preparation *p, const struct p
     return r;
 }
 
+/* The next pass may then remove any old record. Only the present rows of a table are sure to stay. */
+static bool is_compacted(const struct weir_stream *stream)
+{
+    const Weir__KafkaTopic *topic = admin_stream_attributes(stream)->kafka;
+    return topic != NULL && topic->compacts;
+}
+
 enum weir_status retention_fetch(const struct preparation *p, const struct plan *plan,
                                  struct retention *out, struct weir_error *error)
 {
@@ -131,6 +138,10 @@ enum weir_status retention_fetch(const struct preparation *p, const struct plan 
         if (status == WEIR_OK) {
             out->hours = min_u64(out->hours, stream->retention_hours);
             out->inputs[i] = find_retained(p, &plan->inputs[i], stream, &out->doubt);
+            if (is_compacted(stream) &&
+                (plan->inputs[i].is_table || !plan->inputs[i].has_primary_key)) {
+                out->inputs[i].from_ms = p->now_ms;
+            }
             weir_stream_free(stream);
         } else if (status != WEIR_NOT_FOUND) {
             return status;

@@ -71,7 +71,7 @@ static void prepare(struct request *request, const struct definition_body *old, 
             request, "InvalidArgumentException",
             arena_format(
                 &request->arena,
-                "The state of the %s would be lost, because it has changed and its input has expired in part. Confirm with AllowNonRestoredState in version 2 of the API, or with weirctl sql update --accept-loss.",
+                "The state of the %s would be lost, because it has changed and its input has expired in part or is compacted. Confirm with AllowNonRestoredState in version 2 of the API, or with weirctl sql update --accept-loss.",
                 forecast.states[0].name));
     } else {
         write_result(request, body);

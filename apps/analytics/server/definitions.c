@@ -18,6 +18,23 @@ static bool report_unsaved(const struct server *server, const struct scheduled_a
     return wanted && wanted->is_paused && app_is_unsaved(app);
 }
 
+/* Compaction spares the records from this time on. A task without snapshots reads at most one interval
+ * again (task_needs_snapshots()). */
+static int64_t find_needed_ms(const struct server *server, const struct scheduled_app *app)
+{
+    int64_t needs_ms = app->next.number != 0 || app_has_fallback(app) ? 0 : INT64_MAX;
+    for (uint32_t i = 0; i < app->layout.writers; i++) {
+        const struct checkpoint *at = &app->tasks[i].status.checkpoint;
+        const int64_t own_ms = at->text_sum != app->profile.text_sum ? 0
+                               : at->has_backlog                     ? at->snapshot_ms
+                               : at->snapshot_ms != 0
+                                   ? at->time_ms
+                                   : at->time_ms - server->snapshot_ms - MS_SECOND;
+        needs_ms = own_ms < needs_ms ? own_ms : needs_ms;
+    }
+    return needs_ms > 0 && needs_ms != INT64_MAX ? needs_ms : 0;
+}
+
 /* False: it has nothing to say of its tasks. Other workers than the coordinator report only where they have met
  * gaps. */
 static bool report_tasks(const struct server *server, uint64_t id, struct definition_report *out)
@@ -30,6 +47,7 @@ static bool report_tasks(const struct server *server, uint64_t id, struct defini
         return false;
     }
     out->is_for_gaps = server->term == 0;
+    out->needs_ms = find_needed_ms(server, app);
     out->gaps = app->gaps.count;
     out->gap_ms = out->gaps > 0 ? clock_steady_ms() - app->gaps.at_ms + 1 : 0;
     return true;

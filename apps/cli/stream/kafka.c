@@ -35,7 +35,7 @@ static bool read_settings(const struct args *args, struct wanted *out)
 
 /* What the controllers will make of it, if they accept it. */
 static void foresee(const struct weir_stream *stream, const struct wanted *wanted,
-                    bool *out_shortens, bool *out_compacts)
+                    bool *out_shortens, bool *out_starts)
 {
     Weir__KafkaSetting items[ARGS_GIVEN_MAX], *set[ARGS_GIVEN_MAX];
     char *removed[ARGS_GIVEN_MAX];
@@ -55,7 +55,28 @@ static void foresee(const struct weir_stream *stream, const struct wanted *wante
     const Weir__StreamAttributes *a = admin_stream_attributes(stream);
     *out_shortens =
         (kafka_change_needs(a, stream->retention_hours, &change) & KAFKA_NEEDS_SHORTER) != 0;
-    *out_compacts = kafka_effects_of(a, stream->retention_hours, &change).keeps_all;
+    *out_starts = a->kafka != NULL && !a->kafka->compacts &&
+                  kafka_effects_of(a, stream->retention_hours, &change).compacts;
+}
+
+static bool confirm_compaction(struct program *program, const char *name)
+{
+    return program_confirm(
+        program, "Compact topic %s, and permanently delete each key's replaced records?", name);
+}
+
+int run_stream_compact(struct program *program, const char *const *words)
+{
+    const struct weir_kafka_change how = {.no_wait = program->no_wait,
+                                          .timeout_ms = program->timeout_ms};
+    struct weir_error error;
+    if (!confirm_compaction(program, words[0])) {
+        return EXIT_CODE_FAILED;
+    }
+    if (admin_stream_compact(program->client, words[0], &how, &error) != WEIR_OK) {
+        return program_error(program, &error);
+    }
+    return program_changed(program, words[0], !program->no_wait);
 }
 
 int run_stream_kafka(struct program *program, const char *const *words)
@@ -69,18 +90,19 @@ int run_stream_kafka(struct program *program, const char *const *words)
         return program_fail(program, WEIR_INVALID, "--set must be NAME=VALUE");
     }
     struct weir_stream *stream = NULL;
-    bool shortens = false, compacts = false;
+    bool shortens = false, starts = false;
     /* Who may change a stream need not be allowed to describe it. */
     if (!off && wanted.count > 0 &&
         weir_stream_describe(program->client, words[0], false, program->timeout_ms, &stream,
                              NULL) == WEIR_OK) {
-        foresee(stream, &wanted, &shortens, &compacts);
+        foresee(stream, &wanted, &shortens, &starts);
         weir_stream_free(stream);
     }
     if ((off && !program_confirm(
                     program, "Remove topic %s, and the offsets that groups have committed for it?",
                     words[0])) ||
-        (shortens &&
+        (starts && !confirm_compaction(program, words[0])) ||
+        (shortens && !starts &&
          !program_confirm(
              program, "Shorten the retention of stream %s, and permanently delete older records?",
              words[0]))) {
@@ -94,11 +116,6 @@ int run_stream_kafka(struct program *program, const char *const *words)
     struct weir_error error;
     if (weir_stream_kafka(program->client, words[0], &change, &error) != WEIR_OK) {
         return program_error(program, &error);
-    }
-    if (compacts && !program->json) {
-        (void)fputs(
-            "weirctl: cleanup.policy=compact keeps every record forever; tombstones erase nothing\n",
-            stderr);
     }
     return program_changed(program, words[0], !program->no_wait);
 }
@@ -137,8 +154,9 @@ void stream_kafka_print(const struct weir_stream *stream)
             (void)printf("           %s=%s\n", kafka_settings[i].name, value);
         }
     }
-    if (a->kafka->keeps_all) {
-        (void)printf("           compact keeps every record forever; tombstones erase nothing\n");
+    if (kafka_compaction_is_withheld(a->kafka)) {
+        (void)printf(
+            "           not compacted, as an earlier release promised: see weirctl stream compact\n");
     }
 }
 
@@ -153,7 +171,8 @@ void stream_kafka_write(struct json *json, const struct weir_stream *stream)
     id_text(a->kafka, id);
     json_object_begin(json, "kafka");
     json_string(json, "topic_id", id);
-    json_bool(json, "keeps_every_record", a->kafka->keeps_all);
+    json_bool(json, "keeps_every_record", a->kafka->keeps_all && !a->kafka->compacts);
+    json_bool(json, "is_compacted", a->kafka->compacts);
     json_array_begin(json, "partition_shards");
     for (size_t i = 0; i < a->kafka->n_shards; i++) {
         json_number(json, NULL, a->kafka->shards[i]);

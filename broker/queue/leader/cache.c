@@ -17,6 +17,7 @@ struct cache_batch {
     uint64_t base, end, append_ms, used_ms;
     uint32_t slot_count, size; /* size 0: a control batch */
     uint32_t key_id;
+    bool is_removed;
     struct cache_slot slots[];
 };
 
@@ -168,6 +169,7 @@ enum status cache_add(struct cache_log *log, const struct batch_header *h, struc
                                   .end = batch_end(h),
                                   .append_ms = h->append_ms,
                                   .key_id = h->key_id,
+                                  .is_removed = is_control && h->control_type == BATCH_GAP,
                                   .used_ms = cache->now_ms,
                                   .slot_count = slot_count,
                                   .size = size};
@@ -203,6 +205,7 @@ bool cache_find(struct cache_log *log, uint64_t offset, struct cached_record *ou
     *out = (struct cached_record){.append_ms = batch->append_ms,
                                   .batch_end = batch->end,
                                   .key_id = batch->key_id,
+                                  .is_removed = batch->is_removed,
                                   .is_control = batch->size == 0};
     if (!out->is_control) {
         struct bytes rest = bytes_of(records_of(batch) + slot->at, batch->size - slot->at);

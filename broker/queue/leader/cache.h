@@ -32,6 +32,7 @@ struct cached_record {
     uint64_t batch_end;
     uint32_t key_id;
     bool is_control; /* there is no record from here to `batch_end` */
+    bool is_removed; /* because of compaction, which is no loss */
 };
 
 void cache_init(struct cache *cache);

@@ -256,6 +256,32 @@ bool cursors_are_measured(struct leadership *l, const struct catalog_part *part,
     return all;
 }
 
+bool cursors_are_awaited(const struct leadership *l, const Weir__QueueRow *row)
+{
+    const struct route_stream *stream = living_stream(l, row->stream);
+    return stream != NULL && stream->attributes->kafka != NULL &&
+           stream->attributes->kafka->compacts;
+}
+
+void cursors_report(const struct leadership *l, const struct catalog_part *listed,
+                    uint32_t next_shard, struct arena *arena, Weir__QueueLane *lane)
+{
+    const struct route_stream *stream = living_stream(l, listed->row->stream);
+    const struct share share = share_of(listed);
+    const uint64_t end = min_u64(min_u64(share.end, stream->shard_count), next_shard);
+    lane->shards = arena_take(arena, (end / share.step + 1) * sizeof(*lane->shards));
+    lane->cursors = arena_take(arena, (end / share.step + 1) * sizeof(*lane->cursors));
+    for (uint64_t n = share.first; !arena->failed && n < end; n += share.step) {
+        struct ledger_cursor cursor;
+        if (exists(stream, n)) {
+            lane->shards[lane->n_shards++] = (uint32_t)n;
+            lane->cursors[lane->n_cursors++] =
+                ledger_find_cursor(l->core, listed->id, (uint32_t)n, &cursor) ? cursor.offset
+                                                                              : UINT64_MAX;
+        }
+    }
+}
+
 char *cursors_error(const struct leadership *l, uint64_t part, bool has_backlog,
                     struct arena *arena)
 {

@@ -81,8 +81,8 @@ void expired_note_control(struct leadership *l, struct source *source,
     struct cached_record found;
     end = begin;
     while (cache_find(&source->cached, end, &found) && found.is_control &&
-           found.batch_end == end + 1) {
-        end++;
+           (found.batch_end == end + 1 || found.is_removed)) {
+        end = found.batch_end;
     }
     if (end > max_u64(begin, source->control.end)) {
         source->control.begin = begin > source->control.end ? begin : source->control.begin;

@@ -322,6 +322,11 @@ uint64_t streams_retention_ms(void *context, uint32_t stream);
 bool cursors_ensure(struct leadership *l, const struct catalog_part *part);
 /* Whether they have been asked for their sizes since then (net_clock_us()); if not, they are. */
 bool cursors_are_measured(struct leadership *l, const struct catalog_part *part, uint64_t since_us);
+/* Whether it is a queue over a compacted topic, whose passes wait for it. */
+bool cursors_are_awaited(const struct leadership *l, const Weir__QueueRow *row);
+/* Of such a queue: sets the lane's `shards` and `cursors`, in `arena`. `next_shard` is the part's. */
+void cursors_report(const struct leadership *l, const struct catalog_part *listed,
+                    uint32_t next_shard, struct arena *arena, Weir__QueueLane *lane);
 /* That one of the part's shards was rolled back or, with a backlog, why it cannot be read; in `arena`.
  * NULL: none fails, or out of memory. */
 char *cursors_error(const struct leadership *l, uint64_t part, bool has_backlog,

@@ -41,11 +41,15 @@ static enum rank rank_of(const struct lanes *all, const struct ledger_part *part
         is_recent_drop(all, part->counters.possible_gap_ms)) {
         return RANK_MOVING;
     }
-    if (part->messages == 0 && part->cursors == 0) {
+    const bool is_empty = part->messages == 0 && part->cursors == 0;
+    if (is_empty && part->next_shard == 0) {
         return RANK_IDLE;
     }
     const Weir__QueueRow *row = catalog_get(all->leadership->set->options.catalog, part->queue);
-    return row != NULL && row->topic != 0 ? RANK_MOVING : RANK_HOLDING;
+    if (row != NULL && (row->topic != 0 || cursors_are_awaited(all->leadership, row))) {
+        return RANK_MOVING;
+    }
+    return is_empty ? RANK_IDLE : RANK_HOLDING;
 }
 
 uint64_t lanes_idle_until(struct leadership *l, const struct ledger_part *part)
@@ -117,7 +121,11 @@ static void add_messages(struct lanes *all, const struct ledger_part *part,
     } else { /* long polls get no error, and other shards may advance */
         lane.error = cursors_error(all->leadership, part->id, lane.waiting > 0, all->arena);
     }
-    if (lane.error != NULL || !is_resting(&lane, listed->row)) {
+    if (cursors_are_awaited(all->leadership, listed->row)) {
+        cursors_report(all->leadership, listed, part->next_shard, all->arena, &lane);
+        lane.first_ms = lane.waiting > 0 ? counts.oldest_ms : 0;
+    }
+    if (lane.error != NULL || lane.n_shards > 0 || !is_resting(&lane, listed->row)) {
         add_lane(all, part, lane);
     }
 }

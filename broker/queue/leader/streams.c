@@ -490,7 +490,7 @@ enum status streams_read(void *context, const struct ledger_position *position,
     struct cached_record found;
     for (; cache_find(&source->cached, offset, &found); offset = found.batch_end) {
         if (found.is_control) {
-            lost += found.batch_end > offset + 1;
+            lost += found.batch_end > offset + 1 && !found.is_removed;
         } else if (found.append_ms < horizon_ms(l, source)) {
             source->floor = found.batch_end;
             source->is_floor_stale = true;

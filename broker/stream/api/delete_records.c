@@ -192,7 +192,7 @@ static void deletion_start(struct api *api, struct session_call *call,
         route_topic(route_stream(api->options.route, (uint32_t)(request->shard >> 32)));
     if (topic != NULL && topic->keeps_all) {
         session_reply_error(call, STATUS_VALIDATION, NULL,
-                            "the topic has cleanup.policy=compact, which keeps every record: "
+                            "the topic has cleanup.policy=compact, whose records do not expire: "
                             "change that setting first");
         return;
     }

@@ -68,6 +68,21 @@ void flows_sample_keys(struct flows *all);
 void flows_sample_kafka_groups(struct flows *all); /* late, so that many crowd no others out */
 void flows_sample_losses(struct flows *all);       /* after all others */
 
+/* ---- flows_definitions.c ---- */
+
+/* A delivery or SQL application that reads streams. Borrowed for the visit. */
+struct stream_reader {
+    const char *name;
+    const char *streams; /* between commas; empty in old SQL, which may read any */
+    bool is_sql;
+    uint64_t
+        needs_ms; /* of SQL: it reads no earlier record again, even after a crash; 0: unknown */
+};
+/* Also of paused ones. False: memory ran out. */
+bool flows_each_reader(struct flows *all,
+                       void (*visit)(const struct stream_reader *reader, void *context),
+                       void *context);
+
 /* Frees what this round has not used. */
 void flows_prune_settings(struct flows *all);
 

@@ -328,3 +328,45 @@ void flows_sample_definitions(struct flows *all)
     rejected_add_deleted_flows(all);
     add_workers(all);
 }
+
+/* ---- who reads which streams ---- */
+
+/* Only the coordinator's report has it. While that role moves there are two. */
+static uint64_t sql_needs_ms(const struct controller *c, const Weir__Definition *row)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    uint64_t needs_ms = UINT64_MAX;
+    struct worker_report from;
+    for (size_t at = 0; definitions_next_report(c, row->id, &at, &from);) {
+        const struct node *report = parse(from.body, &arena);
+        if (number_of(report, "is_for_gaps", &arena) == 0) {
+            needs_ms = min_u64(needs_ms, number_of(report, "needs_ms", &arena));
+        }
+    }
+    return needs_ms == UINT64_MAX ? 0 : needs_ms;
+}
+
+bool flows_each_reader(struct flows *all,
+                       void (*visit)(const struct stream_reader *reader, void *context),
+                       void *context)
+{
+    bool has_all = true;
+    for (int is_sql = 0; is_sql < 2; is_sql++) {
+        const char *kind = is_sql ? SQL_KIND : SPEC_KIND;
+        Weir__Definition *row = db_definition_next(all->c->db, kind, "");
+        while (row != NULL && strcmp(row->kind, kind) == 0) {
+            const struct settings *settings = settings_of(all, row);
+            has_all &= settings != NULL;
+            if (settings != NULL && !settings->from_queue) {
+                visit(&(struct stream_reader){row->name, settings->inputs, is_sql,
+                                              is_sql ? sql_needs_ms(all->c, row) : 0},
+                      context);
+            }
+            Weir__Definition *next = db_definition_next(all->c->db, kind, row->name);
+            weir__definition__free_unpacked(row, NULL);
+            row = next;
+        }
+        weir__definition__free_unpacked(row, NULL);
+    }
+    return has_all;
+}

@@ -34,10 +34,12 @@ bool kafka_topic_keeps_all(const char *name, const Weir__StreamAttributes *attri
 {
     bool keeps_all = attributes->kafka != NULL && attributes->kafka->keeps_all;
     if (keeps_all) {
-        command_refuse(result, STATUS_INVALID,
-                       "Stream %s is a Kafka topic with cleanup.policy=compact, which keeps every "
-                       "record. Change that setting first.",
-                       name);
+        command_refuse(
+            result, STATUS_INVALID,
+            "Stream %s is a Kafka topic with cleanup.policy=compact, %s. Change that setting first.",
+            name,
+            attributes->kafka->compacts ? "whose records do not expire"
+                                        : "which keeps every record");
     }
     return keeps_all;
 }
@@ -92,6 +94,13 @@ static bool take_settings(struct control *c, const Weir__KafkaChange *in)
     const bool may_compact = command_has_reached(c->db, COMMAND_VERSION_9);
     if (!may_compact && kafka_change_check_erasure(a, in, &error) != STATUS_OK) {
         command_refuse(c->result, STATUS_INVALID, "%s", error.text);
+        return false;
+    }
+    if (in->starts_compaction && !after.compacts) {
+        command_refuse(
+            c->result, STATUS_INVALID,
+            "The cleanup.policy of topic %s lacks compact: set it with weirctl stream kafka.",
+            c->stream.name);
         return false;
     }
     if (after.retention_mib != 0 && archive_forbids_size(a)) {

@@ -1,4 +1,5 @@
 // One long-lived producer of franz-go, Sarama or kafka-go. ../kafka_producers.py describes its use.
+// With "read TOPIC COUNT", kafka-go reads as the programs of ../kafka_programs.py do.
 package main
 
 import (
@@ -82,7 +83,20 @@ func kafkaGo() sender {
 	}
 }
 
+func read(topic string, count int) {
+	dialer := &kafka.Dialer{TLS: trust(), SASLMechanism: must(kafkascram.Mechanism(kafkascram.SHA512, user, password))}
+	reader := kafka.NewReader(kafka.ReaderConfig{Brokers: brokers, Topic: topic, Dialer: dialer, MaxWait: 200 * time.Millisecond})
+	for range count {
+		message := must(reader.ReadMessage(context.Background()))
+		fmt.Printf("%d %s %s\n", message.Offset, message.Key, message.Value)
+	}
+}
+
 func main() {
+	if os.Args[1] == "read" {
+		read(os.Args[2], must(strconv.Atoi(os.Args[3])))
+		return
+	}
 	send := map[string]func() sender{"franz-go": franzGo, "sarama": ibmSarama, "kafka-go": kafkaGo}[os.Args[1]]()
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		words := strings.Fields(lines.Text())

@@ -396,12 +396,12 @@ TEST(a_failed_token_file_is_a_finding)
     assert_string_equal(judge.finding[0].code, "token_file_failed");
 }
 
-TEST(a_compacted_topic_is_a_finding_from_one_gib)
+TEST(during_an_upgrade_an_uncompacted_topic_is_a_finding_from_one_gib)
 {
     begin();
     judge_resources(&judge, "controller-1",
-                    "weir_stream_uncompacted_bytes{stream=\"small\"} 1073741823\n"
-                    "weir_stream_uncompacted_bytes{stream=\"large\"} 1073741824\n");
+                    "weir_stream_uncompacted_bytes{stream=\"large\"} 1073741824\n"
+                    "weir_stream_uncompacted_bytes{stream=\"small\"} 1073741823\n");
     assert_int_equal(judge.count, 1);
     assert_string_equal(judge.finding[0].code, "topic_not_compacted");
     assert_string_equal(judge.finding[0].name, "large");

@@ -156,7 +156,7 @@ TEST(whatever_deletes_records_needs_that_permission)
     assert_int_equal(kafka_change_needs(TOPIC(""), 24, CHANGE("retention.ms=86400000")),
                      KAFKA_NEEDS_LONGER);
     assert_int_equal(kafka_change_needs(TOPIC(""), 24, CHANGE("cleanup.policy=compact")),
-                     KAFKA_NEEDS_LONGER);
+                     KAFKA_NEEDS_LONGER | KAFKA_NEEDS_SHORTER);
     assert_int_equal(
         kafka_change_needs(TOPIC("cleanup.policy=compact"), FOREVER, CHANGE("cleanup.policy")),
         KAFKA_NEEDS_SHORTER);

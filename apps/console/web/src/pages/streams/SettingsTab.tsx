@@ -95,7 +95,7 @@ function Mode({ stream: { name: stream, mode } }: Props) {
 const KAFKA_STATES = {
   off: "Off",
   on: "A topic, with a partition for each open shard",
-  compact: "A topic with cleanup.policy=compact: every record is kept forever, and tombstones erase nothing",
+  compact: "A topic with cleanup.policy=compact: the newest record of each key is kept forever",
 };
 
 function Kafka({ stream: { name: stream, kafka } }: Props) {
