@@ -14,7 +14,7 @@ enum status archived_on_input(struct replica *r, const struct replica_input *in,
     if (in->offset != 0 && in->offset >= r->commit) {
         return STATUS_INVALID;
     }
-    if (r->seal_end != 0 && in->offset >= r->seal_end) {
+    if (r->seal_end != 0 && in->offset >= replica_kept_seal_end(r)) {
         return STATUS_SEALED; /* every replica keeps the SEAL */
     }
     /* A new leader may have begun to feed them from far back before it was told. */
@@ -39,7 +39,7 @@ static void keep_resumed(struct replica *r, const struct replica_input *in,
     if (end > r->commit) {
         replica_commit(r, end, out);
     }
-    bool keeps_seal = r->seal_end == 0 || end < r->seal_end;
+    bool keeps_seal = r->seal_end == 0 || end < replica_kept_seal_end(r);
     if (r->holes.count > 0 && in->config.voter_count == 1 && keeps_seal) {
         holes_drop_below(r, end, out);
     }

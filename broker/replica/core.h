@@ -108,8 +108,9 @@ struct replica {
     uint32_t promised;
     struct log_point last;
     uint64_t log_start, commit;
-    uint64_t seal_end;    /* of the log's SEAL, 0: none */
-    uint64_t commit_hint; /* the highest commit ever known: above `commit` on a damaged log only */
+    uint64_t seal_end;     /* of the first SEAL that it has had, also if that is trimmed; 0: none */
+    uint64_t resealed_end; /* of a later one that it has written since its start; 0: none */
+    uint64_t commit_hint;  /* the highest commit ever known: above `commit` on a damaged log only */
     struct epoch_history history;
 
     /* The disk. */

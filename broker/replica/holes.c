@@ -154,7 +154,7 @@ enum status holes_on_damage(struct replica *r, const struct replica_input *in,
 static enum status drop_with(struct replica *r, const struct replica_input *in,
                              struct replica_effects *out)
 {
-    bool beside = r->seal_end != 0 && in->log_start >= r->seal_end;
+    bool beside = r->seal_end != 0 && in->log_start >= replica_kept_seal_end(r);
     if (r->holes.count == 0 || !in->gone || in->log_start > r->commit || beside ||
         member_find(r, in->from) == NULL) {
         return STATUS_STALE;

@@ -122,7 +122,7 @@ enum status leader_on_proposed(struct replica *r, const struct replica_input *in
     CHECK(b->count > 0);
     bool control = (b->flags & REPLICA_BATCH_CONTROL) != 0;
     if (r->seal_end != 0 && !MUTANT(WRITES_BEHIND_SEAL) &&
-        (!control || (b->flags & REPLICA_BATCH_SEAL) != 0)) {
+        (!control || ((b->flags & REPLICA_BATCH_SEAL) != 0 && r->seal_end > r->commit))) {
         return STATUS_SEALED;
     }
     if (durable_reserve(r) != STATUS_OK || history_reserve(&r->history, 1) != STATUS_OK) {
@@ -157,9 +157,8 @@ enum status leader_on_retain(struct replica *r, const struct replica_input *in,
     if (status != STATUS_OK) {
         return status == STATUS_NOT_FOUND ? STATUS_INVALID : STATUS_BUSY; /* to be repaired first */
     }
-    if (r->seal_end != 0 && in->offset >= r->seal_end) {
-        return STATUS_SEALED; /* who begins behind a SEAL does not know of it, and may lead
-                               */
+    if (r->seal_end != 0 && in->offset >= replica_kept_seal_end(r)) {
+        return STATUS_SEALED;
     }
     if (in->offset == r->commit && (r->has_ordinals || !r->open) && !MUTANT(TRIMS_LAST_ORDINAL)) {
         return STATUS_BUSY; /* R18: a log without a batch could be elected, and not count on */

@@ -118,7 +118,7 @@ void move_install(struct replica *r, const struct log_point *at, struct replica_
         durable_write(r, e->seq, at->end);
     }
     history_restart(&r->history, at->epoch, at->end);
-    r->seal_end = 0;
+    r->seal_end = r->resealed_end = 0;
     r->holes = (struct replica_holes){0};
     r->last = *at;
     r->log_start = at->end;

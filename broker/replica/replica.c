@@ -42,6 +42,7 @@ void replica_truncate(struct replica *r, const struct log_point *at, struct repl
     holes_cut(r, at->end);
     bool sealed = r->seal_end <= at->end || MUTANT(SEAL_OUTLIVES_CUT);
     r->seal_end = sealed ? r->seal_end : 0; /* then the shard is open again */
+    r->resealed_end = r->resealed_end <= at->end ? r->resealed_end : 0;
     r->last = *at;
     r->verified = min_u64(r->verified, at->end);
 }
@@ -51,8 +52,8 @@ void replica_write(struct replica *r, const struct replica_batch *batch, uint32_
 {
     for (uint32_t i = 0; i < count; i++) {
         history_add(&r->history, batch[i].epoch, batch[i].base);
-        if ((batch[i].flags & REPLICA_BATCH_SEAL) != 0 && r->seal_end == 0) {
-            r->seal_end = batch[i].base + batch[i].count;
+        if ((batch[i].flags & REPLICA_BATCH_SEAL) != 0) {
+            *(r->seal_end == 0 ? &r->seal_end : &r->resealed_end) = batch[i].base + batch[i].count;
         }
     }
     const struct replica_batch *last = &batch[count - 1];
@@ -280,6 +281,12 @@ enum status replica_slot(const struct replica *r, struct replica_slot *out)
 uint64_t replica_deadline(const struct replica *r)
 {
     return r->role == REPLICA_LEADING ? leader_deadline(r) : REPLICA_NEVER;
+}
+
+uint64_t replica_kept_seal_end(const struct replica *r)
+{
+    const bool is_committed = r->resealed_end <= r->commit;
+    return r->resealed_end != 0 && is_committed ? r->resealed_end : r->seal_end;
 }
 
 struct replica_outline replica_outline(const struct replica *r)

@@ -306,6 +306,10 @@ bool replica_follows(const struct replica *r, uint32_t epoch);
  * (docs/internals/replication.md, "Referred reads"). 0: it does not follow that leader. */
 uint64_t replica_readable_end(const struct replica *r, uint32_t epoch, uint64_t commit);
 
+/* Where the SEAL ends that the log must keep, since a replica that begins behind it would take the
+ * shard for open (R19): the newest one that is known as committed, else the first. 0: it has none. */
+uint64_t replica_kept_seal_end(const struct replica *r);
+
 /* The part of struct replica_view that the shell needs after every step. */
 struct replica_outline {
     enum replica_role role;
@@ -338,7 +342,7 @@ struct replica_view {
     struct log_point last;
     uint64_t durable_end, verified_end, commit, log_start;
     uint64_t lacking_ms; /* leader: since when a voter lacks something committed; 0: none does */
-    uint64_t seal_end;   /* where the SEAL ends; 0: there is none in the log */
+    uint64_t seal_end;   /* where the first SEAL ends; 0: the log has had none */
     bool sealed;         /* ... and it is committed: for good */
     uint32_t member_count;
     struct replica_member_view member[REPLICA_MEMBERS_MAX];

@@ -47,7 +47,7 @@ struct archive_tip {
     uint32_t epoch, crc, generation;      /* of the batch that ends there */
     uint64_t last_ms;                     /* its append time; 0: nothing is archived */
     uint64_t bytes, pieces;               /* since the chain began; bytes of batches only */
-    bool is_sealed;                       /* that batch is the SEAL */
+    bool is_sealed;                       /* that batch is a SEAL, or follows one */
     uint64_t ordinal_end, created_max_ms; /* of the last archived batch (proto/wire/batch.h) */
 };
 

@@ -66,6 +66,7 @@ struct chain {
     struct archive_range lineage; /* if the last batch is one */
     bool has_filler;
     uint64_t filler_begin; /* of the first one */
+    bool ends_at_cut;      /* the caller's: it is full where a pass of compaction has its cut */
     bool is_full;          /* it has all that a piece can, or ends as a piece must */
 };
 void chain_release(struct chain *chain);

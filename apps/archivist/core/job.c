@@ -188,7 +188,8 @@ void chain_add(struct chain *chain, const struct batch_header *h)
     tip->ordinal_end = max_u64(tip->ordinal_end, h->ordinal_end);
     tip->created_max_ms = max_u64(tip->created_max_ms, h->created_max_ms);
     tip->bytes += batch_bytes(h);
-    tip->is_sealed = h->control_type == BATCH_SEAL;
+    tip->is_sealed =
+        h->control_type == BATCH_SEAL || (tip->is_sealed && (h->flags & BATCH_CONTROL) != 0);
     if (batch_is_recovery(h)) {
         chain->lineage = (struct archive_range){ARCHIVE_LINEAGE, h->base_offset, tip->end};
     }
@@ -196,7 +197,9 @@ void chain_add(struct chain *chain, const struct batch_header *h)
         chain->has_filler = true;
         chain->filler_begin = h->base_offset;
     }
-    chain->is_full = tip->is_sealed || batch_is_recovery(h);
+    const bool is_at_cut = h->control_type == BATCH_BASE && batch_base_of(h).next_cut == tip->end;
+    chain->is_full =
+        h->control_type == BATCH_SEAL || batch_is_recovery(h) || (is_at_cut && chain->ends_at_cut);
 }
 
 enum status chain_take(struct chain *chain, uint64_t shard, size_t from, uint64_t end)

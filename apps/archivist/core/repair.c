@@ -306,7 +306,7 @@ enum status repair_extend(struct archive_job *job, uint64_t end, const struct ar
     if (status == STATUS_OK && packs != NULL) {
         status = copies_add_packs(&s->copies, packs);
     }
-    if (status != STATUS_OK || before.is_sealed) {
+    if (status != STATUS_OK || (before.is_sealed && end == UINT64_MAX)) {
         return status;
     }
     for (size_t i = 0; job->row.chain_ms == 0 && i < s->copies.count; i++) {

@@ -66,16 +66,21 @@ static enum status learn_pending_ms(struct archive_job *job)
     return status;
 }
 
-/* Shards are looked at four times within `lag`. A floor waits for a piece (A51, A52). */
+/* A floor waits for a piece (A51, A52), and so does a base behind a SEAL (A56). */
+static bool piece_is_awaited(const struct archive_job *job, const struct archive_log *log)
+{
+    return max_u64(max_u64(log->floor, job->tenure->floor.commit), log->awaited_end) >
+           job->row.tip.end;
+}
+
+/* Shards are looked at four times within `lag`. */
 static bool piece_is_due(const struct archive_job *job, const struct archive_log *log)
 {
     const struct archive_view *view = &job->view;
     uint64_t pending_ms = job->tenure->pending_ms;
     uint64_t age_ms = pending_ms != 0 && view->now_ms > pending_ms ? view->now_ms - pending_ms : 0;
     return log->pending_bytes >= archive_piece_room(false) || log->seal_end != 0 ||
-           log->generation > job->row.tip.generation ||
-           max_u64(log->floor, job->tenure->floor.commit) > job->row.tip.end ||
-           log->awaited_end > job->row.tip.end ||
+           log->generation > job->row.tip.generation || piece_is_awaited(job, log) ||
            (log->deleted_end > job->row.tip.end && age_ms >= view->lag_ms * 3 / 4) ||
            (log->pending_bytes >= ARCHIVE_PIECE_BYTES_MIN &&
             (age_ms >= view->lag_ms * 3 / 4 || job->tenure->safe_ms < view->flush_ms)) ||
@@ -88,7 +93,7 @@ static enum status prefer_packs(struct archive_job *job, struct chain *chain)
 {
     AUTO(archive_packs_release) struct archive_packs packs = {0};
     AUTO(copies_release) struct copies copies = {.job = job};
-    AUTO(chain_release) struct chain packed = {.tip = job->row.tip};
+    AUTO(chain_release) struct chain packed = {.tip = job->row.tip, .ends_at_cut = true};
     enum status status = packs_load_shard(job, &packs);
     status = status == STATUS_OK ? copies_add_packs(&copies, &packs) : status;
     for (size_t i = 0; status == STATUS_OK && i < copies.count && !packed.is_full; i++) {
@@ -113,7 +118,7 @@ static enum status prefer_packs(struct archive_job *job, struct chain *chain)
 
 static enum status upload(struct archive_job *job, const struct archive_log *log)
 {
-    AUTO(chain_release) struct chain chain = {.tip = job->row.tip};
+    AUTO(chain_release) struct chain chain = {.tip = job->row.tip, .ends_at_cut = true};
     enum status status = chain_fetch(job, &chain, UINT64_MAX);
     if (status == STATUS_STALE) {
         archive_report(job, (struct archive_range){ARCHIVE_FORK, job->row.tip.end, log->commit});
@@ -213,7 +218,8 @@ static enum status look_at_log(struct archive_job *job, bool only_appends)
     }
     job->tenure->pending_bytes = row->tip.is_sealed ? 0 : log.pending_bytes;
     note_floor(job, &log);
-    if (row->tip.is_sealed || (row->chain_ms != 0 && log.has_tip && log.commit == row->tip.end)) {
+    if ((row->tip.is_sealed && !piece_is_awaited(job, &log)) ||
+        (row->chain_ms != 0 && log.has_tip && log.commit == row->tip.end)) {
         job->tenure->safe_ms = job->view.now_ms;
         return STATUS_OK;
     }

@@ -36,7 +36,9 @@ static void handover_ask_leader(struct lane *lane, const struct slot *asked)
     struct slot *slot = slot_find(worker, job.row.shard);
     if (status == STATUS_OK && slot != NULL && log.last_ms <= worker->view.now_ms) {
         slot->frozen.by = log.frozen_by;
-        slot->frozen.end = log.commit;
+        /* Behind a SEAL, only a base is uploaded (A56). */
+        const struct archive_tip *tip = &job.row.tip;
+        slot->frozen.end = tip->is_sealed && log.awaited_end <= tip->end ? tip->end : log.commit;
         slot->frozen.epoch = log.epoch;
     }
 }

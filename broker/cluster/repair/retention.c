@@ -50,7 +50,8 @@ static uint64_t pace_ms(const struct log_expired *segment)
 static uint64_t below_seal(const struct shard *shard, uint64_t limit)
 {
     limit = shard_has_ordinals(shard) ? min_u64(limit, shard->commit - 1) : limit;
-    return shard->seal_end != 0 ? min_u64(limit, shard->seal_end - 1) : limit;
+    const uint64_t seal_end = replica_kept_seal_end(shard->replica);
+    return seal_end != 0 ? min_u64(limit, seal_end - 1) : limit;
 }
 
 /* Up to where the log may be dropped now; log_start when nowhere. */

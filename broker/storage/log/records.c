@@ -51,6 +51,7 @@ static struct log_records records_around_roll(const struct shard_log *log, uint6
 struct log_records log_records_between(const struct shard_log *log, uint64_t start, uint64_t end,
                                        uint64_t seal_end)
 {
+    end = seal_end != 0 ? min_u64(end, max_u64(seal_end, start)) : end;
     uint64_t gap_begin = max_u64(log->floor_gap_begin, start);
     uint64_t gap_end = min_u64(log->floor_gap_end, end);
     return gap_begin >= gap_end ? records_around_roll(log, start, end, seal_end)

@@ -180,7 +180,7 @@ static enum status on_data(struct recovery *recovery, const struct journal_recor
     if (log_batch_is_roll(&h, replayed_end(r).epoch)) {
         log->roll_end = batch_end(&h);
     }
-    if (h.control_type == BATCH_SEAL) {
+    if (h.control_type == BATCH_SEAL && log->seal_end == 0) {
         log->seal_end = batch_end(&h);
     }
     struct recovered_batch batch = {.base = h.base_offset,

@@ -351,8 +351,9 @@ static void settle_seal(struct shard_log *log)
     const struct recovering *r = log->recovering;
     log->seal_end = log->seal_end <= log->last.end ? log->seal_end : 0;
     for (uint32_t i = 0; i < r->batch.count && r->damaged; i++) {
-        if (r->batch.item[i].seal) {
-            log->seal_end = r->batch.item[i].base + r->batch.item[i].count;
+        const uint64_t end = r->batch.item[i].base + r->batch.item[i].count;
+        if (r->batch.item[i].seal && (log->seal_end == 0 || end < log->seal_end)) {
+            log->seal_end = end;
         }
     }
 }

@@ -219,7 +219,7 @@ static void append_commit(struct shard_log *log, const struct batch_header *h,
     if (log_batch_is_roll(h, log->last.epoch)) {
         log->roll_end = point.end;
     }
-    if (h->control_type == BATCH_SEAL) {
+    if (h->control_type == BATCH_SEAL && log->seal_end == 0) {
         log->seal_end = point.end;
     }
     log->last = point;

@@ -4,9 +4,11 @@
 
 #include <stdlib.h>
 
+#include "base/check.h"
 #include "base/minmax.h"
 #include "broker/stream/api/base_read.h"
 #include "broker/stream/api/links.h"
+#include "broker/stream/api/partition_read.h"
 #include "broker/stream/shard/archive.h"
 #include "proto/route/kafka.h"
 #include "proto/schema/compaction.pb-c.h"
@@ -34,7 +36,8 @@ struct compactor_job {
     uint64_t failing_ms; /* since when the step fails; 0: it does not */
     struct pass *pass;
     struct batch_base result;
-    bool has_room; /* the disk was looked at */
+    uint64_t source_bytes; /* the most that a read has left behind, also in the archive */
+    bool has_room;         /* the disk was looked at */
 
     /* The later link that is asked or read, and what all of them have compacted. */
     uint32_t link_index;
@@ -219,6 +222,23 @@ static void ask_links(struct compactor_job *job)
 
 /* ---- the pass ---- */
 
+/* C6: a forced recovery may go on behind a BASE that only the archive has. It is committed, so it is
+ * appended again, and the next pass begins with it. */
+static void adopt_base(struct compactor_job *job, const struct session_payload *payload)
+{
+    struct stored_batches batches = {.more = payload->pieces, .more_count = payload->piece_count};
+    struct batch_base newest = {0};
+    struct batch_header h;
+    for (struct bytes rest; stored_batches_next(&batches, &h, &rest);) {
+        if (h.control_type == BATCH_BASE && batch_base_of(&h).directory > newest.directory) {
+            newest = batch_base_of(&h);
+        }
+    }
+    CHECK(newest.directory > job->order.plan.old.directory);
+    newest.next_cut = newest.next_cut_s = 0;
+    status_ignore(shard_put_base(job_shard(job), newest, NULL), "the next pass finds it again");
+}
+
 static void on_job_read(struct session_call *call, const struct session_payload *payload,
                         const struct error *error, const char *hint)
 {
@@ -229,11 +249,16 @@ static void on_job_read(struct session_call *call, const struct session_payload 
                     error != NULL ? error->text : NULL);
         return;
     }
-    const enum status status = pass_take(job->pass, payload->pieces, payload->piece_count,
-                                         ((const Weir__ReadReply *)payload->body)->next_offset);
+    const Weir__ReadReply *reply = (const Weir__ReadReply *)payload->body;
+    const enum status status =
+        pass_take(job->pass, payload->pieces, payload->piece_count, reply->next_offset);
+    job->source_bytes = max_u64(job->source_bytes, reply->behind_bytes);
+    if (status == STATUS_STALE) {
+        adopt_base(job, payload);
+    }
     job_stepped(job, status,
-                status == STATUS_STALE ? "the log has compacted records that its leader does not "
-                                         "know of: move the leadership"
+                status == STATUS_STALE
+                    ? "the log has compacted records that its leader did not know of"
                 : status == STATUS_TOO_LARGE ? "a record, or the whole shard, is too large"
                                              : NULL);
 }
@@ -266,7 +291,7 @@ static bool check_room(struct compactor_job *job, const struct shard *shard)
     const struct pass_counts counts = pass_counts(job->pass);
     const double share = (double)counts.keys / (double)max_u64(counts.mapped_records, 1);
     const uint64_t bytes =
-        !plan->compacts ? shard_log_segment_bytes(shard->log)
+        !plan->compacts ? max_u64(shard_log_segment_bytes(shard->log), job->source_bytes)
                         : plan->summary.clean_bytes + plan->summary.other_bytes +
                               (uint64_t)((double)counts.mapped_bytes * (share < 1 ? share : 1));
     struct store_status disk;

@@ -218,7 +218,7 @@ static bool begin_pass(const struct look *l)
     base.next_cut = shard_next_cut(l->shard);
     base.next_cut_s = (uint32_t)(newest_ms / 1000 + 1);
     set_state(l, STATE(RUNNING));
-    return base.next_cut > 0 && shard_put_base(l->shard, base, NULL) == STATUS_OK;
+    return shard_put_base(l->shard, base, NULL) == STATUS_OK;
 }
 
 /* ---- the facts ---- */
@@ -297,13 +297,13 @@ static void trim_replaced(struct look *l)
     if (!facts->is_replicated && facts->base.next_cut == 0) {
         l->w->unsettled_ms = facts->now_ms;
     }
+    shard_repeat_seal(shard);
     if (compaction_log_start(facts) > shard->log_start) {
         status_ignore(shard_retain(shard, compaction_log_start(facts)),
                       "the next look tries again");
     }
-    /* C3: the archive follows once it has the BASE (A51). It gets nothing that lies behind a SEAL. */
-    if (is_archived && facts->is_replicated &&
-        (shard->seal_end == 0 || facts->base.directory < shard->seal_end)) {
+    /* C3: the archive follows once it has the BASE (A51). */
+    if (is_archived && facts->is_replicated) {
         shard_archive_raise_floor(shard, cut);
     }
 }

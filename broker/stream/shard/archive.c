@@ -95,7 +95,8 @@ uint64_t shard_archive_first_ordinal(const struct shard *shard)
  * least, the SEAL, and the calls that may be retried and do not fit into that table. */
 static uint64_t find_copy_start(const struct shard *shard)
 {
-    uint64_t end = shard->seal_end != 0 ? min_u64(shard->seal_end, shard->commit) : shard->commit;
+    uint64_t seal_end = replica_kept_seal_end(shard->replica);
+    uint64_t end = seal_end != 0 ? min_u64(seal_end, shard->commit) : shard->commit;
     uint64_t limit = min_u64(shard_archive_limit(shard), end - 1);
     uint64_t wall_ms = shard->set->hooks.wall_ms(shard->set->hooks.context);
     limit = min_u64(limit, producer_table_copy_limit(shard->producers, wall_ms));
@@ -264,7 +265,10 @@ enum status shard_archive_tell(struct shard *shard, const struct shard_tell *tel
     enum status status = check_tip(shard, &tell->tip);
     out->has_tip = status == STATUS_OK;
     out->floor = shard->archive->floor;
-    out->awaited_end = shard->archive->awaited_end;
+    /* Workers upload nothing behind a SEAL unless they are asked to. */
+    const struct producer_base base = shard_newest_base(shard);
+    out->awaited_end =
+        max_u64(shard->archive->awaited_end, shard->sealed && base.at.cut != 0 ? base.end : 0);
     bool has_start = find_start(shard, &out->start);
     if (!out->has_tip && (status != STATUS_NOT_FOUND || !has_start)) {
         return STATUS_CORRUPT;

@@ -114,7 +114,15 @@ uint64_t shard_base_keep_limit(const struct shard *shard)
 
 uint64_t shard_next_cut(const struct shard *shard)
 {
-    return shard->seal_end != 0 ? shard->seal_end - 1 : shard->end + 1;
+    return shard->end + 1;
+}
+
+void shard_repeat_seal(struct shard *shard)
+{
+    if (shard->sealed && shard->commit == shard->end &&
+        replica_kept_seal_end(shard->replica) <= shard_base(shard).cut) {
+        shard_append_seal(shard, shard->epoch);
+    }
 }
 
 bool shard_voters_have(const struct shard *shard, uint64_t end)
@@ -187,7 +195,7 @@ enum status shard_put_base(struct shard *shard, struct batch_base base, struct e
         status = puts_propose_control(shard, &slot, &part, &h);
     }
     if (status == STATUS_OK && base.next_cut == shard->end) {
-        status = shard_append_roll(shard);
+        status = puts_append_roll(shard);
     }
     return status == STATUS_OK ? status : error_set(error, status, "%s", status_text(status));
 }

@@ -33,8 +33,12 @@ NODISCARD enum status shard_check_base(struct shard *shard, uint64_t offset);
  * is dropped only below this offset. UINT64_MAX: there is no BASE that counts. */
 uint64_t shard_base_keep_limit(const struct shard *shard);
 
-/* The cut of a pass that would begin now: behind the BASE that says so, or at the SEAL. */
+/* The cut of a pass that would begin now: behind the BASE that says so, also in a closed shard. */
 uint64_t shard_next_cut(const struct shard *shard);
+
+/* Leader: if the SEAL lies below the cut, it appends another, so that the log can be trimmed there
+ * (R19). It may do nothing for now. */
+void shard_repeat_seal(struct shard *shard);
 
 /* Whether every voter has the offsets below `end` (C2). */
 bool shard_voters_have(const struct shard *shard, uint64_t end);

@@ -52,7 +52,7 @@ static bool next_control(const struct gap_source *log, struct cursor *at, uint64
         gap[1] = log->seal_end;
         return true;
     }
-    /* No roll batch follows a SEAL. */
+    /* A roll batch behind a SEAL lies within the FLOOR's gap. */
     if (at->roll_left && (!has_epoch || log->history[left - 1].start < log->roll_end)) {
         at->roll_left = false;
         gap[0] = log->roll_end - 1;

@@ -218,7 +218,10 @@ void puts_fail(struct shard *shard, enum status status);
 /* EPOCH_START of the epoch that we were granted. */
 void shard_start_epoch(struct shard *shard, uint32_t epoch);
 
-/* SEAL, as the core asked for it. */
+/* As shard_append_roll(), but also behind a SEAL. */
+NODISCARD enum status puts_append_roll(struct shard *shard);
+
+/* SEAL, as the core asked for it, or to repeat a committed one. */
 void shard_append_seal(struct shard *shard, uint32_t epoch);
 
 /* readers.c */

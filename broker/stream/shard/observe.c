@@ -96,6 +96,10 @@ static struct gap_source gap_source_of(const struct shard *shard)
     const struct floor_gap floor = floor_gap_of(shard);
     log.floor_begin = max_u64(floor.begin, log.start);
     log.floor_end = floor.end;
+    if (log.seal_end != 0 && floor.end > log.seal_end) { /* with roll batches and further SEALs */
+        log.floor_begin = max_u64(min_u64(floor.begin, log.seal_end - 1), log.start);
+        log.floor_end = log.end;
+    }
     /* In a quiet archived shard, readers that have all records stay there. */
     uint64_t dropped_end = archive_records_end(shard);
     if (dropped_end < log.start && shard_retention(shard).local_s != 0) {

@@ -563,10 +563,13 @@ NODISCARD static enum status propose_epoch_start(struct shard *shard, uint32_t e
 
 enum status shard_append_roll(struct shard *shard)
 {
+    return shard->open && shard->seal_end != 0 ? STATUS_SEALED : puts_append_roll(shard);
+}
+
+enum status puts_append_roll(struct shard *shard)
+{
     struct batch_header h;
-    return !shard->open           ? STATUS_NOT_LEADER
-           : shard->seal_end != 0 ? STATUS_SEALED
-                                  : propose_epoch_start(shard, shard->epoch, false, &h);
+    return shard->open ? propose_epoch_start(shard, shard->epoch, false, &h) : STATUS_NOT_LEADER;
 }
 
 void shard_start_epoch(struct shard *shard, uint32_t epoch)

@@ -33,7 +33,14 @@ static void add_producers(struct shard *shard, const struct shard_resume *resume
 
 void resume_installed(struct shard *shard, const struct shard_resume *resume)
 {
+    struct producer_base base = producer_table_base(shard->producers, resume->point.end);
     producers_cut(shard, resume->producers.size > 0 ? 0 : shard->commit);
+    /* The archive may begin at the cut of a BASE that this survivor has without knowing of its commit.
+     * Any BASE names a committed directory, so it is true even if it was never committed itself. */
+    if (resume->producers.size == 0) {
+        base.at.next_cut = base.at.next_cut_s = 0;
+        producer_table_add_base(shard->producers, base);
+    }
     add_producers(shard, resume);
     producers_begin_at(shard, resume->point.end);
     shard->tally = resume->tally;

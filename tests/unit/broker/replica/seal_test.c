@@ -45,6 +45,44 @@ TEST_IN(hosts_start, hosts_stop, retention_leaves_the_seal)
     assert_string_equal(step(&A, retain), "log start 2\n");
 }
 
+TEST_IN(hosts_start, hosts_stop, a_repeated_seal_lets_the_first_one_go_once_it_is_committed)
+{
+    const struct replica_input retain = {.type = REPLICA_RETAIN, .offset = 2};
+    lead(&A, 1, &B, &C);
+    propose_seal(&A);
+    synced(&A);
+    replicate(&A, &B);
+    propose_seal(&A);
+    assert_true(view_of(&A).sealed);
+    assert_string_equal(step(&A, retain), "SEALED");
+    synced(&A);
+    replicate(&A, &B);
+    assert_string_equal(step(&A, retain), "log start 2\n");
+    assert_string_equal(step(&A, (struct replica_input){.type = REPLICA_RETAIN, .offset = 3}),
+                        "SEALED");
+    assert_string_equal(propose(&A, 1), "SEALED");
+}
+
+TEST_IN(hosts_start, hosts_stop, a_repeated_seal_that_is_truncated_leaves_the_shard_closed)
+{
+    lead(&A, 1, &B, &C);
+    propose_seal(&A);
+    synced(&A);
+    replicate(&A, &B);
+    propose_seal(&A);
+    synced(&A); /* and reaches nobody */
+    fence(&B, 2);
+    synced(&B);
+    grant(&B, 2);
+    propose_flags(&B, REPLICA_BATCH_CONTROL);
+    synced(&B);
+    replicate(&B, &C);
+    replicate(&B, &A);
+    assert_int_equal(view_of(&A).last.epoch, 2);
+    assert_true(view_of(&A).sealed);
+    assert_int_equal(replica_kept_seal_end(A.replica), 2);
+}
+
 TEST_IN(hosts_start, hosts_stop, only_control_batches_follow_a_seal)
 {
     lead(&A, 1, &B, &C);

@@ -83,6 +83,27 @@ TEST(a_seal_is_known_when_the_journal_has_gone_on)
     fixture_release(&f);
 }
 
+TEST(the_first_seal_counts_when_it_is_trimmed_or_a_later_one_is_truncated)
+{
+    struct store_fixture f;
+    struct shard_log *log = open_log(&f);
+    uint64_t lsn;
+    fixture_wait(&f, fixture_append(&f, log, 1, 5, 1000));
+    for (int i = 0; i < 3; i++) {
+        append_seal(&f, log, 1);
+    }
+    assert_int_equal(shard_log_truncate(log, 7, 2, &lsn), STATUS_OK);
+    assert_int_equal(seal_of(log), 6);
+    assert_int_equal(shard_log_trim(log, 6, &lsn), STATUS_OK);
+    fixture_wait(&f, lsn);
+    for (int i = 0; i < 2; i++) {
+        log = restart(&f);
+        assert_int_equal(seal_of(log), 6);
+        assert_int_equal(shard_log_records(log, 7, 6).count, 0);
+    }
+    fixture_release(&f);
+}
+
 TEST(a_seal_that_is_truncated_is_gone)
 {
     struct store_fixture f;

@@ -1,4 +1,5 @@
 /* Grants that name the archived end: docs/internals/archive.md, A21 and A24. */
+#include "broker/stream/shard/base.h"
 #include "tests/support/test.h"
 #include "tests/unit/broker/stream/shard/world.h"
 
@@ -117,6 +118,22 @@ TEST(a_survivor_that_lacks_the_point_keeps_its_committed_producers)
         assert_int_equal(newest.next_seq, 2);
         world_close(&w);
     }
+}
+
+/* The archive may begin at its cut already. */
+TEST(a_survivor_that_lacks_the_point_keeps_a_base_whose_commit_it_has_missed)
+{
+    struct world w = {0};
+    open_survivor(&w);
+    const struct batch_base base = {.cut = 1, .directory = 2, .next_cut = 4};
+    assert_int_equal(shard_put_base(world_shard(&w, 1), base, NULL), STATUS_OK);
+    world_settle(&w);
+    assert_int_equal(shard_newest_base(world_shard(&w, 1)).end, 0);
+    struct shard *shard =
+        lead(&w, (struct shard_grant){.epoch = 4, .generation = 1, .resume.point = POINT});
+    assert_int_equal(shard_newest_base(shard).at.directory, 2);
+    assert_int_equal(shard_newest_base(shard).at.next_cut, 0);
+    world_close(&w);
 }
 
 TEST(a_survivor_that_has_the_point_keeps_its_log)
