@@ -332,6 +332,7 @@ struct controller *controller_new(const struct controller_options *options)
     (void)snprintf(c->engine->name, sizeof(c->engine->name), "controller-%u", options->id);
     list_init(&c->clients);
     list_init(&c->engine->deferred);
+    list_init(&node->deletions.held);
     list_init(&c->engine->watchers);
     net_turn_init(&c->engine->turn, turn_fired);
     members_gate_init(c);
@@ -464,6 +465,7 @@ void controller_close(struct controller *c)
     c->engine->closing = true;
     c->active = c->engine->is_leader = false;
     net_turn_cancel(&c->engine->turn);
+    deletions_close(c);
     process_close(&c->node->process);
     duties_end(c);
     net_timer_stop(c->options.loop, &c->node->hashes_timer);

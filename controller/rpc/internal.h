@@ -16,6 +16,11 @@ enum backup_slot { BACKUP_FOR_ADMINS, BACKUP_FOR_WORKERS, BACKUP_SLOTS };
 
 enum { REACH_CLIENT_SLOTS = 16384 };
 
+struct deletion_wait {
+    uint64_t asked_ms; /* cluster time: for the records from before */
+    uint64_t until_ms; /* controller_now() */
+};
+
 struct node {
     struct controller *controller;
     struct trust trust;
@@ -49,6 +54,13 @@ struct node {
         uint64_t writes, throttled;
     } tables;
 
+    struct deletions {
+        struct list held;
+        struct net_timer timer; /* set while any is held */
+        struct deletion_wait last;
+        uint64_t proposed_ms; /* controller_now(), at the last one */
+    } deletions;
+
     struct signing_key_job *signing_key_job; /* under way on another thread, or NULL */
 
     struct site_stage {
@@ -70,6 +82,12 @@ void dispatch_call(struct session *session, struct session_call *call);
 void dispatch_deferred(struct controller *c); /* those whose turn has come */
 void dispatch_message(struct session *session, enum rpc_method method, struct bytes body,
                       struct bytes attachment);
+
+/* deletions.c: as command_for_call(), for a command that deletes the stream `name`. It first waits a
+ * few seconds at most for the stream's records to be archived. */
+void deletions_propose(struct controller *c, struct session_call *call, Weir__Command *command,
+                       const char *name, uint32_t weight, command_answer *answer);
+void deletions_close(struct controller *c);
 
 bool backup_under_way(const struct controller *c);
 void backup_release(struct controller *c);

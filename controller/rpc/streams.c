@@ -159,7 +159,7 @@ void handle_delete_stream(struct controller *c, struct session_call *call, Weir_
     delete.name = in->name;
     Weir__Command command = COMMAND(DELETE_STREAM, delete_stream, &delete);
     command.request = in->request;
-    command_for_call(c, call, &command, weight_of(c, in->name), answer_empty);
+    deletions_propose(c, call, &command, in->name, weight_of(c, in->name), answer_empty);
 }
 
 void handle_change_retention(struct controller *c, struct session_call *call,
@@ -243,9 +243,12 @@ void handle_stream_control(struct controller *c, struct session_call *call, Weir
                                  !rights_probe(c, call, ACCESS_weir_LimitStream, access_cluster);
         Weir__Command command = COMMAND(STREAM_CONTROL, stream_control, &control);
         command.request = in->request;
-        command_for_call(c, call, &command,
-                         touches_shards ? weight_of(c, in->name) : 1 + control.warm_shards,
-                         answer_stream);
+        uint32_t weight = touches_shards ? weight_of(c, in->name) : 1 + control.warm_shards;
+        if (deletes) {
+            deletions_propose(c, call, &command, in->name, weight, answer_stream);
+        } else {
+            command_for_call(c, call, &command, weight, answer_stream);
+        }
     }
 }
 

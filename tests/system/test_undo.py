@@ -17,7 +17,7 @@ from harness.two_sites import two_sites
 from test_archive_all import BODY, SMALL_SEGMENTS, STORE, Queue, ctl, lose_and_restore, refusal
 from test_archive_encryption import key_file, rotate
 from test_kafka_positions import Group, produce
-from test_restore import COPY, FAKETIME, set_clocks, states, wait_hours_ahead, wait_states  # noqa: F401
+from test_restore import COPY, FAKETIME, set_clocks, states, wait_first_state, wait_hours_ahead, wait_states  # noqa: F401
 from test_revocation import is_refused, issue
 
 HOUR_MS = 3600 * 1000
@@ -131,6 +131,36 @@ def test_messages_come_from_the_store_alone(archive):
         for command in "kill", "start":
             archive.cluster.local(command, name)
     assert sorted(queue.take(200)) == list(range(200))
+
+
+@pytest.mark.cluster(kafka=True, lag="1h")
+def test_a_deletion_waits_for_the_last_records(archive):
+    cluster, names = archive.cluster, ["native", "kinesis", "kafka-1", "kafka-2"]
+    for name in names:
+        cluster.run("weirctl", "stream", "create", name, "--shards", "2")
+        cluster.run("weirctl", "stream", "kafka", name, "on")
+    wait_first_state(archive)
+    kinesis, connection = Administrator(cluster).kinesis, Kafka.of(cluster).connect()
+    for deleted, delete in ((names[:1], lambda: cluster.run("weirctl", "stream", "delete", "native")),
+                            (names[1:2], lambda: kinesis.delete_stream(StreamName="kinesis")),
+                            (names[2:], lambda: connection.call("DeleteTopics", 5, topic_names=names[2:], timeout_ms=60000))):
+        time.sleep(3)  # for the upload that the last change has caused
+        for name in deleted:
+            cluster.run("weir", "put", name, stdin="".join(f"{n}\n" for n in range(50)))
+        delete()
+    archive.wait("all are gone", lambda: not cluster.json("weirctl", "stream", "list")["streams"])
+    for name in names:
+        ctl(archive, f"archive undo {name}")
+    wait_restored(archive)
+    for name in names:
+        assert sorted(map(int, cluster.run("weir", "get", name, check=False).stdout.split())) == list(range(50)), name
+
+    cluster.local("stop", "archivist-1")  # a deletion works without an upload, also when a gateway has to repeat it
+    try:
+        kinesis.delete_stream(StreamName="kinesis")
+        cluster.run("weirctl", "stream", "delete", "native")
+    finally:
+        cluster.local("cont", "archivist-1")
 
 
 @pytest.mark.cluster(deliveries=1, analysts=1)

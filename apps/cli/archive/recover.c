@@ -155,7 +155,9 @@ static void print_loss(const struct recovered *r)
     const struct weir_archive_recovered *result = r->result;
     char when[TEXT_TIME_BYTES];
     text_time(result->safe_ms, when);
-    if (result->lost_records == UINT64_MAX) {
+    if (is_deletion(r)) { /* the leaders' last reports are from before it */
+        (void)printf("lost       only records that could not be uploaded before the deletion");
+    } else if (result->lost_records == UINT64_MAX) {
         (void)printf("lost       an unknown number of records");
     } else {
         (void)printf("lost       %" PRIu64 " records as of the last reports", result->lost_records);

@@ -140,6 +140,9 @@ uint64_t archive_safe_ms(const struct controller *c, const struct db_stream *str
 
 /* ---- archive_sync.c ---- */
 
+/* Until controller_now() is `until_ms`, workers are told to upload at once the records from before
+ * the cluster time `before_ms`. */
+void archive_ask_flush(struct controller *c, uint64_t before_ms, uint64_t until_ms);
 /* Whether the reply has to wait, because this controller has just become active. */
 bool archive_sync_is_early(const struct controller *c, const Weir__ArchiveSync *in);
 /* `claims` may be NULL. The reply is built in the arena, and is an error if that has failed. */

@@ -109,6 +109,12 @@ static void add_rows(struct controller *c, const Weir__ArchiveSync *in,
     }
 }
 
+void archive_ask_flush(struct controller *c, uint64_t before_ms, uint64_t until_ms)
+{
+    archive_of(c)->flush_ms = before_ms;
+    archive_of(c)->flush_until_ms = until_ms;
+}
+
 bool archive_sync_is_early(const struct controller *c, const Weir__ArchiveSync *in)
 {
     /* A restored state still has the line of the cluster that it was copied from. */
@@ -143,6 +149,7 @@ void archive_sync_reply(struct controller *c, struct session_call *call,
     reply.applied_index = a->applied_index;
     reply.needed_index = a->needed_index;
     reply.definitions_revision = watch_settings(c->watch)->definitions_revision;
+    reply.flush_ms = controller_now(c) < a->flush_until_ms ? a->flush_ms : 0;
     for (size_t i = 0; i < a->count; i++) {
         if (archive_worker_is_here(c, &a->workers[i])) {
             names[reply.n_workers++] = a->workers[i].name;

@@ -36,11 +36,12 @@ struct archive {
     bool has_shortened;       /* a retention, so that the version changes with time */
     uint32_t generation;      /* no shard has a higher one */
     uint64_t needed_index, applied_index;
-    uint64_t line;             /* that the next two are of */
-    Weir__ArchivedState state; /* line 0: none was reported */
-    uint64_t saved_ms;         /* no unsaved change is known to be older */
-    uint64_t cut_ms;           /* the newest in that line; 0: none was reported */
-    uint64_t queues_version;   /* at `applied_index` */
+    uint64_t line;                     /* that the next two are of */
+    Weir__ArchivedState state;         /* line 0: none was reported */
+    uint64_t saved_ms;                 /* no unsaved change is known to be older */
+    uint64_t cut_ms;                   /* the newest in that line; 0: none was reported */
+    uint64_t queues_version;           /* at `applied_index` */
+    uint64_t flush_ms, flush_until_ms; /* as in archive_ask_flush() */
     char restore_error[ERROR_TEXT_BYTES];
     struct buf recovery; /* a packed RecoveryKeys; empty: to be made */
     uint64_t recovery_digest;
