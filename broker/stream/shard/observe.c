@@ -1,6 +1,7 @@
 /* What those who watch a shard are told of it. */
 #include "base/minmax.h"
 #include "broker/stream/shard/archive.h"
+#include "broker/stream/shard/base.h"
 #include "broker/stream/shard/floor.h"
 #include "broker/stream/shard/gaps.h"
 #include "broker/stream/shard/internal.h"
@@ -100,9 +101,10 @@ static struct gap_source gap_source_of(const struct shard *shard)
         log.floor_begin = max_u64(min_u64(floor.begin, log.seal_end - 1), log.start);
         log.floor_end = log.end;
     }
-    /* In a quiet archived shard, readers that have all records stay there. */
+    /* In a quiet archived or compacted shard, readers that have all records stay there. */
     uint64_t dropped_end = archive_records_end(shard);
-    if (dropped_end < log.start && shard_retention(shard).local_s != 0) {
+    if (dropped_end < log.start &&
+        (shard_retention(shard).local_s != 0 || shard_base(shard).cut != 0)) {
         log.control_below = log.start - dropped_end;
     }
     const struct shard_archive *archive = archive_told(shard);
