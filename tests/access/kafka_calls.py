@@ -50,12 +50,15 @@ def topics():
                   {"timeout_ms": 20000, "topics": [{"name": TOPIC, "partitions": [{"partition_index": 0, "offset": -1}]}]}, given="kafka_record", changes=None)
     resource = {"resource_type": TOPIC_RESOURCE, "resource_name": TOPIC}
     yield look("DescribeConfigs", "kinesis_DescribeStreamSummary kafka_topic", {"resources": [resource | {"configuration_keys": None}]})
-    for rule, name, text in (("IncreaseStreamRetentionPeriod", "retention.ms", "-1"), ("IncreaseStreamRetentionPeriod", "cleanup.policy", "compact"),
+    for rule, name, text in (("IncreaseStreamRetentionPeriod", "retention.ms", "-1"),
                              ("DecreaseStreamRetentionPeriod", "retention.ms", "86400000"), ("UpdateMaxRecordSize", "max.message.bytes", "5000"),
                              ("UpdateStreamMode", "message.timestamp.type", "LogAppendTime")):
         yield request(f"IncrementalAlterConfigs {name}={text}", f"kinesis_{rule} kafka_topic",
                       {"resources": [resource | {"configs": [{"name": name, "config_operation": SET, "value": text}]}]},
                       given="weirctl stream retention {kafka_topic} 48h")
+    yield request("IncrementalAlterConfigs cleanup.policy=compact",
+                  "kinesis_IncreaseStreamRetentionPeriod kafka_topic; kinesis_DecreaseStreamRetentionPeriod kafka_topic",
+                  {"resources": [resource | {"configs": [{"name": "cleanup.policy", "config_operation": SET, "value": "compact"}]}]})
     yield request("AlterConfigs", "kinesis_UpdateMaxRecordSize kafka_topic; kinesis_IncreaseStreamRetentionPeriod kafka_topic",
                   {"resources": [resource | {"configs": [{"name": "max.message.bytes", "value": "5000"}]}]},
                   given="weirctl stream kafka {kafka_topic} on --set retention.ms=7200000")

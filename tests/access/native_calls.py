@@ -40,9 +40,11 @@ def streams():
     yield change("kinesis_UpdateStreamMode stream", "weirctl stream kafka {stream} off", "PUT /streams/{stream}/kafka state=off",
                  given=topic, is_released=False)
     yield change("kinesis_DecreaseStreamRetentionPeriod stream", "weirctl stream trim {stream} all", given=topic, changes=None, is_released=False)
-    for rule, setting in (("IncreaseStreamRetentionPeriod", "cleanup.policy=compact"), ("DecreaseStreamRetentionPeriod", "retention.bytes=5000000"),
+    for rule, setting in (("IncreaseStreamRetentionPeriod", "retention.ms=-1"), ("DecreaseStreamRetentionPeriod", "retention.bytes=5000000"),
                           ("UpdateMaxRecordSize", "max.message.bytes=5000"), ("UpdateStreamMode", "segment.ms=5000")):
         yield change(f"kinesis_{rule} stream", f"{topic} --set {setting}", given=topic, lookups="kinesis:ListShards", is_released=False)
+    yield change("kinesis_UpdateStreamMode stream", "weirctl stream compact {stream}", given=f"{topic} --set cleanup.policy=compact", changes=None,
+                 is_released=False)
     yield change("kinesis_UpdateShardCount stream", "weirctl stream reshard {stream} 2", "POST /streams/{stream}/reshard shards=2")
     yield change("kinesis_SplitShard stream", "weirctl shard split {stream} 0", "POST /streams/{stream}/split shard=0")
     yield change("kinesis_MergeShards plain", "weirctl shard merge {plain} 0 1", "POST /streams/{plain}/merge shard=0 neighbour=1")

@@ -111,6 +111,8 @@ def test_libweir_of_1_3_reads_on(cluster, gaps):
 
 def test_new_deliveries_sql_and_queues_get_the_survivors(cluster, gaps, tmp_path):
     gaps.topic.check_delivery_and_sql(tmp_path)
+    wait_for("the delivery counts only those", 60, lambda: {"read": len(gaps.newest()), "pending": 0}.items() <= (
+        cluster.json("weirctl", "delivery", "describe", gaps.name).get("counts") or {}).items())
     gaps.ctl("queue", "create", f"{gaps.name}/q", "--from", "trim-horizon")
     printed = cluster.run("weir", "queue", "receive", f"{gaps.name}/q", "--count", str(len(gaps.newest())), "--wait", "30s", "--delete").stdout
     assert sorted(printed.split()) == sorted(value for *_, value in gaps.newest())

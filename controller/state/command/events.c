@@ -72,6 +72,9 @@ static void tell_kafka(struct db *db, const char *stream, const Weir__KafkaChang
         db_event(db, DB_TOPIC_STREAM, stream, "is %s Kafka topic",
                  in->action == WEIR__KAFKA_CHANGE__ACTION__ON ? "a" : "not a");
     }
+    if (in->starts_compaction) {
+        db_event(db, DB_TOPIC_STREAM, stream, "is compacted");
+    }
     for (size_t i = 0; i < in->n_set; i++) {
         db_event(db, DB_TOPIC_STREAM, stream, "Kafka setting %.60s is %.60s", in->set[i]->name,
                  in->set[i]->value);
