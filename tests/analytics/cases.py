@@ -1,6 +1,6 @@
 """SQL applications and the rows that must come out; run with `weir sql replay` when this file is a program.
 
-cases/ has a folder for each: app.sql, input.jsonl (records, see docs/reference/sql-statements.md) and expected.jsonl. A line
+cases/ has a folder for each: app.sql, input.jsonl (records, see docs/reference/sql.md) and expected.jsonl. A line
 there fits a row when all members that it names are equal, numbers to nine digits. Rows of different times come in the order
 of their times; of the same time in any order, unless app.sql has ORDER BY.
 

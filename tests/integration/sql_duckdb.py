@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Generated SQL gives the values that DuckDB gives: expressions, aggregates over windows, and joins with a reference table.
 
-Needs no cluster. Each expression is made in both dialects; where they differ on purpose (docs/reference/sql-values.md), DuckDB's text
+Needs no cluster. Each expression is made in both dialects; where they differ on purpose (docs/reference/sql.md), DuckDB's text
 says what Weir's means. Whole numbers, decimals, text and times must be equal; doubles to eleven digits.
 
 usage: sql_duckdb.py --bin DIR [--seed N] [--expressions N] [--only NAME]"""

@@ -47,7 +47,7 @@ def sql_of(text, name):
 
 
 def refills(old, new):
-    """Whether a new window is meant to include records that were already written: see docs/using/sql-changes.md."""
+    """Whether a new window is meant to include records that were already written: see docs/using/analytics.md."""
     return (old.kind == "rows" and new.kind in ("window", "chain", "union", "having")) or (old.kind == new.kind == "window" and old.first % new.first != 0)
 
 

@@ -24,7 +24,7 @@ struct spool;
 struct table_entry;
 struct table_options;
 
-/* Of what depends on records of any age (docs/using/sql-time.md), so much is read again
+/* Of what depends on records of any age (docs/using/sql.md), so much is read again
  * without a snapshot: where the number of rows depends on it, and where only their values do. */
 #define REACH_OF_ROWS_MS   MS_DAY
 #define REACH_OF_VALUES_MS MS_HOUR

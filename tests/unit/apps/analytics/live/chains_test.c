@@ -96,7 +96,7 @@ static void vary(struct text *t, struct rng *rng, unsigned odds, enum kind least
     t->has_starts = rng_once_in(rng, odds) ? rng_once_in(rng, 2) : t->has_starts;
 }
 
-/* Whether a new window is meant to include written records: see docs/using/sql-changes.md. */
+/* Whether a new window is meant to include written records: see docs/using/analytics.md. */
 static bool refills(const struct text *a, const struct text *b)
 {
     return (a->kind == ROWS && b->kind >= WINDOW && b->kind <= HAVING && b->kind != HALF) ||
