@@ -6,7 +6,7 @@
 #   export WEIR_ARCHIVE_RECOVERY_KEY=$(sed -n 's/^public = //p' recovery.key)
 #   docker compose -f deploy/compose.yaml -f deploy/archive.yaml up -d
 #
-# Keep recovery.key secret, and on another machine. With it and the store, a lost cluster can be restored (docs/operating/restore.md).
+# Keep recovery.key secret, and on another machine. With it and the store, a lost cluster can be restored (docs/operating/archive.md).
 # On a second machine, WEIR_ARCHIVE_STANDBY=b makes a standby (docs/operating/standby.md).
 services:
   certificates:

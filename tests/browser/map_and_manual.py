@@ -34,7 +34,7 @@ def the_manual(page):
     address = page.find("link", "Manual").get_attribute("href")
     page.driver.get(f"{address}index.html?q=accept-copy")
     page.see("The Weir manual")
-    page.wait(lambda: page.js("!!document.querySelector('.md-search-result a[href*=\"recovery.html\"]')"), "the search finds nothing", 60)
+    page.wait(lambda: page.js("!!document.querySelector('.md-search-result a[href*=\"failures.html\"]')"), "the search finds nothing", 60)
     page.tolerate("404")
     for name in ("..%2f..%2fbin/weir.js", "missing.html", "mkdocs-material.copyright"):
         page.driver.get(address + name)

@@ -364,7 +364,7 @@ class Operator:
         return marks
 
     def lose_majority(self, slip: Slip, names: list[str], safe: dict[str, int]) -> None:
-        """What was only on the lost disks may be lost, as docs/operating/recovery.md states."""
+        """What was only on the lost disks may be lost, as docs/operating/failures.md states."""
         s = self.system
         self.backup, self.backed_up = f"{self.site.work}/{unique('backup')}", safe
         s.ctl("controller", "backup", "--out", self.backup)

@@ -96,7 +96,7 @@ def _wait_saved(s):
 
 
 def _restore(s, line):
-    """The steps of docs/operating/restore.md, on the same machines with empty disks."""
+    """The steps of docs/reference/archive.md, on the same machines with empty disks."""
     site, state = s.site, f"{s.site.work}/state.bak"
     controllers, brokers = site.names_of("controller"), site.names_of("broker")
     site.run(f"{site.real_bin}/weir-archivist", "fetch-state", *s.store_options, "--bucket", "cold", "--line", line, "--out", state)

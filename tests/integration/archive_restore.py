@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Clusters with an archive are lost, wholly or in part, and come back: by the steps of docs/operating/restore.md, under load, by a
+"""Clusters with an archive are lost, wholly or in part, and come back: by the steps of docs/reference/archive.md, under load, by a
 forced recovery, from an old backup, and in a drill beside the living cluster.
 
 Without --store, the archive is a directory and the cluster is lost twice under load. With --store folder, minio or garage it is lost
@@ -197,7 +197,7 @@ def wait_read(archive, readers, wanted):
 
 
 class Machines:
-    """Types the blocks of restore.md. Machine N has its own /etc/weir, and its services are the processes of weir-local that end in N."""
+    """Types the blocks of that page. Machine N has its own /etc/weir, and its services are the processes of weir-local that end in N."""
     COMMANDS = """
         install() { command install "$1" "$2" "${@:5}"; }  # there is no group weir
         systemctl() {
@@ -212,7 +212,7 @@ class Machines:
 
     def __init__(self, archive):
         self.archive, self.cluster = archive, archive.cluster
-        self.blocks = section("docs/operating/restore.md", "Steps")
+        self.blocks = section("docs/reference/archive.md", "Restoring by hand")
         for number in (1, 2, 3):
             os.mkdir(self.path(f"etc-{number}"))
             shutil.copy(self.path(f"controller-{number}/config"), self.path(f"etc-{number}/controller.conf"))

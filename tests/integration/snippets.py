@@ -96,6 +96,7 @@ TYPED = [
 
     Typed("docs/operating/archive.md", "mkdir"),
     Typed("docs/operating/archive.md", "weirctl archive status", settles=True),
+    Typed("docs/operating/archive.md", "weirctl archive set --lag"),
     Typed("docs/operating/install.md", "weirctl health", ready="weirctl health"),
     Typed("docs/operating/membership.md", "weirctl stream create"),
     Typed("docs/operating/membership.md", "weirctl broker list", settles=True),
@@ -105,9 +106,8 @@ TYPED = [
     Typed("docs/operating/operations.md", "weirctl health ||", settles=True),
     Typed("docs/operating/operations.md", "weir-local start", run=TERMINAL),
     Typed("docs/operating/platforms.md", "tar ", run="tail -n 1 typed | bash"),  # tests/deploy/release types all of it
-    Typed("docs/operating/restore.md", "mkdir"),
-    Typed("docs/operating/restore.md", "weir-archivist fetch-state --folder /tmp", ready=UPLOADED),
-    Typed("docs/operating/restore.md", "weirctl archive restore status\nweir get", ready="weirctl archive restore status | grep 'all are restored'"),
+    Typed("docs/operating/archive.md", "weir-archivist fetch-state --folder /tmp", ready=UPLOADED),
+    Typed("docs/operating/archive.md", "weirctl archive restore status\nweir get", ready="weirctl archive restore status | grep 'all are restored'"),
     Typed("docs/operating/upgrades.md", "weirctl upgrade check", ready="weirctl upgrade check"),
     Typed("docs/operating/upgrades.md", "weirctl upgrade finish"),
 
@@ -203,8 +203,7 @@ OTHERS = {
     ("docs/internals/testing.md", "tests/run --"): "takes hours: tests/runner has the options",
     ("docs/operating/membership.md", "weirctl certificates"): "copies to other machines: tests/system/test_certificates.py",
     ("docs/operating/security.md", "weirctl certificate issue"): "needs the directory weir-cluster: tests/system/test_revocation.py",
-    ("docs/operating/recovery.md", "weirctl queue give-up"): "needs a damaged ledger: tests/system/test_queue_recovery.py",
-    ("docs/reference/archive.md", "weirctl archive status"): "needs an archive: docs/operating/archive.md types it",
+    ("docs/operating/failures.md", "weirctl queue give-up"): "needs a damaged ledger: tests/system/test_queue_recovery.py",
     ("docs/reference/delivery-targets.md", "weirctl delivery target create"): "needs a store: tests/system/test_store_credentials.py",
     ("docs/reference/delivery-targets.md", "[lake]"): "a worker's file: tests/system/test_store_credentials.py",
     ("docs/reference/delivery-targets.md", "proxy ="): "a worker's configuration: tests/system/test_proxy.py",
@@ -243,11 +242,12 @@ OTHERS = {
     ("docs/operating/install.md", "listen kinesis"): "a part of HAProxy's configuration",
     ("docs/reference/cloudwatch.md", "weir_client_metric_sum_total"): "a line of metrics: tests/integration/tables.py",
     ("docs/using/kinesis.md", "keytool"): "ends in a program of the reader's: tests/integration/aws_libraries.py",
-    ("docs/operating/recovery.md", "weirctl shard force-recover"): "accepts the loss of records: tests/integration/repair.py",
-    ("docs/operating/recovery.md", "weirctl shard skip"): "needs damage on all replicas: tests/system/test_ways_out.py",
+    ("docs/operating/failures.md", "weirctl shard force-recover"): "accepts the loss of records: tests/integration/repair.py",
+    ("docs/operating/failures.md", "weirctl shard skip"): "needs damage on all replicas: tests/system/test_ways_out.py",
     ("docs/operating/standby.md", ""): "needs two sites: tests/system/test_standby.py, test_switch.py and test_sites_acceptance.py",
     ("docs/operating/upgrades.md", "break:"): "is output: tests/system/test_held_upgrade.py",
-    ("docs/operating/restore.md", ""): "loses a cluster: tests/integration/archive_restore.py",
+    ("docs/operating/archive.md", ""): "loses a cluster or a stream: tests/integration/archive_restore.py",
+    ("docs/reference/archive.md", ""): "loses a cluster: tests/integration/archive_restore.py",
     ("docs/operating/operations.md", "2026-12-23T"): "what `weirctl events` prints: tests/integration/night.py",
     ("docs/reference/performance.md", "tests/bench/all"): "needs other systems, and minutes",
     ("docs/operating/network.md", "# a broker's configuration"): "needs addresses of other networks: tests/integration/doors.py",
@@ -263,7 +263,7 @@ OTHERS = {
 }
 # These show an output, but need a second cluster. tests/system/test_site.py and test_edge.py type them.
 TYPED_ELSEWHERE = [("docs/using/schemas.md", "weirctl delivery schema infer"),
-                   ("docs/operating/restore.md", "weirctl site lost"), ("docs/using/edge.md", "weir get all-readings")]
+                   ("docs/operating/archive.md", "weirctl site lost"), ("docs/using/edge.md", "weir get all-readings")]
 
 
 class Reader:

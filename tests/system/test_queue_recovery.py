@@ -1,4 +1,4 @@
-"""Queues and topics through the procedures of docs/operating/recovery.md, and after the loss of a former key."""
+"""Queues and topics through the procedures of docs/operating/failures.md, and after the loss of a former key."""
 import functools
 import os
 import pathlib

@@ -1,5 +1,5 @@
 """A restore gives one consistent cluster, a drill harms nobody, and the archive undoes accidents. The commands are those of
-docs/operating/restore.md. WEIR_TEST_STORE=minio or garage replaces the directory."""
+docs/operating/archive.md. WEIR_TEST_STORE=minio or garage replaces the directory."""
 import json
 import os
 import shlex
@@ -71,8 +71,8 @@ def set_clocks(archive, tmp_path, monkeypatch):
     return set_to
 
 
-def page(heading):
-    return [shlex.split(line) for block in section("docs/operating/restore.md", heading) for line in block.text.splitlines()]
+def page(path, heading):
+    return [shlex.split(line) for block in section(path, heading) for line in block.text.splitlines()]
 
 
 def ctl(archive, text):
@@ -1001,7 +1001,7 @@ def test_an_older_state(archive):
     ours = {"--folder": location, "/srv/archive": (), "NAME": (name,), "state.bak": (state_of(archive),),
             "FILE": (f"{cluster.dir}/cluster-key",)}
     listed, counted, _ = (cluster.run(*(new for word in words for new in ours.get(word, (word,))), env=env).stdout
-                          for words in page("An older state"))
+                          for words in page("docs/reference/archive.md", "An older state"))
     assert name in listed
     for text in ("loses 1 shard of stream later", "loses 2 shards of stream split", "regains 1 shard of stream doomed"):
         assert text in counted
@@ -1111,7 +1111,7 @@ def test_a_shard_without_a_survivor(archive):
     records.put(100)
     records.wait_dropped()
     ctl(archive, "stream archive orders --local 24h")
-    dry_run, recover, status = page("A shard without a survivor")
+    dry_run, recover, status = page("docs/operating/failures.md", "A shard without a survivor")
     assert "needs no forced recovery" in cluster.run(*recover, "--insist", check=False).stderr
     kept = set(range(100))
     for _ in range(2):  # the second time, the worker must list the packs anew

@@ -1,5 +1,5 @@
 """A cluster says what a restore would lose and has lost, and a replaced cluster stops. The commands are those of
-docs/operating/restore.md."""
+docs/operating/archive.md."""
 import concurrent.futures
 import contextlib
 import glob
@@ -217,7 +217,7 @@ def test_a_replaced_site_stops_and_counts_what_only_it_has(archive, other, subsc
     assert (len(subscriber.requests), delivery.lines()) == (calls, delivered)
     assert digests(old, line).items() <= before.items()
 
-    command = shlex.split(section("docs/operating/restore.md", "When the old site returns")[0].text)
+    command = shlex.split(section("docs/operating/archive.md", "When the old site returns")[0].text)
     lost = old.wait("all is counted", lambda: old.cluster.json(*command)["lost"], through=["could not be counted"])
     assert {row["kind"]: row["count"] for row in lost} == {"stream": 7, "queue": 3, "topic": 1}
     read = {row["kind"]: old.cluster.run(*shlex.split(row["command"])).stdout for row in lost}

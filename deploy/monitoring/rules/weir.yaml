@@ -19,7 +19,7 @@ groups:
           summary: '{{ $labels.instance }} has restarted {{ $value }} times within an hour'
           description: 'It crashes, runs out of memory or fails its liveness probe.'
       - alert: WeirNoActiveController
-        # Way out: Start a majority of the controllers, and check `weir_raft_connected` and the network. If they are lost, see [recovery](../operating/recovery.md#when-something-is-lost).
+        # Way out: Start a majority of the controllers, and check `weir_raft_connected` and the network. If they are lost, see [recovery](../operating/failures.md#what-do-i-do-when-something-is-lost).
         expr: '(sum(weir_controller_active) or vector(0)) != 1'
         for: 30s
         labels: {severity: critical}
@@ -91,7 +91,7 @@ groups:
           summary: 'the disk of {{ $labels.instance }} is full within a day'
           description: 'At the pace of the last six hours.'
       - alert: WeirReplicaDamaged
-        # Way out: Start the brokers that are down, whose replicas may be intact. If all are up, see [recovery](../operating/recovery.md#records-are-damaged-on-all-replicas).
+        # Way out: Start the brokers that are down, whose replicas may be intact. If all are up, see [recovery](../operating/failures.md#records-are-damaged-on-all-replicas).
         expr: 'weir_damaged_replicas > 0'
         for: 10m
         labels: {severity: critical}
@@ -171,7 +171,7 @@ groups:
           summary: '{{ $labels.instance }} has {{ $value }} replicas with damaged logs'
           description: 'They refuse to go on rather than to serve what is wrong.'
       - alert: WeirReplicaReclaimed
-        # Way out: Make no further changes, and take a `weirctl debug bundle`. The quarantined data may be the only copy. See [recovery](../operating/recovery.md#when-something-is-lost).
+        # Way out: Make no further changes, and take a `weirctl debug bundle`. The quarantined data may be the only copy. See [recovery](../operating/failures.md#what-do-i-do-when-something-is-lost).
         expr: 'weir_reclaimed_replicas > 0'
         for: 0s
         labels: {severity: critical}
@@ -363,7 +363,7 @@ groups:
           summary: 'the archive is behind, and a disk is full in {{ $value | humanizeDuration }}'
           description: 'Brokers drop nothing that is not uploaded: they will reject puts.'
       - alert: WeirArchiveDamaged
-        # Way out: `weirctl archive status` lists the ranges. See [damage](archive.md#damage).
+        # Way out: `weirctl archive status` lists the ranges. See [damage](archive.md#damage-in-the-store).
         expr: 'max(weir_archive_problems) > 0'
         for: 5m
         labels: {severity: critical}
@@ -371,7 +371,7 @@ groups:
           summary: 'the archive has damaged or missing ranges: {{ $value }}'
           description: 'Their records cannot be read, or uploads of their shards have stopped.'
       - alert: WeirRestoreWaits
-        # Way out: `weirctl archive restore status` gives the reason. See [restoring a cluster](../operating/restore.md).
+        # Way out: `weirctl archive restore status` gives the reason. See [restoring a cluster](../operating/archive.md#how-do-i-restore-a-lost-cluster).
         expr: 'max(weir_archive_shards_restoring) > 0'
         for: 15m
         labels: {severity: critical}
@@ -466,7 +466,7 @@ groups:
           summary: '{{ $value }} workers lost their leases within ten minutes'
           description: 'They were silent for lease-term, or were ended.'
       - alert: WeirLedgerNotServed
-        # Way out: `weirctl queue ledgers` gives the reason. Enable the key, start the newer release again, or see [damage](../operating/recovery.md#a-ledger-is-damaged-or-lost). The ledger is loaded again by itself.
+        # Way out: `weirctl queue ledgers` gives the reason. Enable the key, start the newer release again, or see [damage](../operating/failures.md#a-ledger-is-damaged-or-lost). The ledger is loaded again by itself.
         expr: 'max by (ledger) (weir_ledger_serving) == 0'
         for: 2m
         labels: {severity: critical}

@@ -1,4 +1,4 @@
-"""The procedures of archive.md and restore.md in docs/operating that a living cluster goes through."""
+"""The procedures of docs/operating/archive.md that a living cluster goes through."""
 import os
 import shutil
 import time

@@ -1,4 +1,4 @@
-"""The procedures of recovery.md and restore.md in docs/operating. Each allows the losses and repetitions that its page states."""
+"""The procedures of failures.md and archive.md in docs/operating. Each allows the losses and repetitions that its page states."""
 import os
 import re
 
