@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Reads lib/aws/api.def. Run as a program, it prints the table of operations of docs/reference/kinesis-operations.md.
+"""Reads lib/aws/api.def. Run as a program, it prints the table of operations of docs/reference/kinesis.md.
 
 usage: scripts/kinesis_api.py"""
 import os

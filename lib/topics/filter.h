@@ -1,4 +1,4 @@
-/* The filter policies of SNS (docs/using/sns-filters.md). Pure; a compiled filter never changes, so
+/* The filter policies of SNS (docs/using/sns.md). Pure; a compiled filter never changes, so
  * any thread may use it. */
 #pragma once
 

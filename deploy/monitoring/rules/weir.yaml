@@ -323,7 +323,7 @@ groups:
           summary: '{{ $labels.flow }} is {{ $labels.reason }} data'
           description: 'Run weirctl health.'
       - alert: WeirDeliveryWaits
-        # Way out: [Find and fix the cause](../using/delivery-trouble.md) before the records expire.
+        # Way out: [Find and fix the cause](../using/delivery.md#why-does-a-delivery-wait) before the records expire.
         expr: 'max by (delivery) (weir_delivery_waiting_seconds) > 0'
         for: 10m
         labels: {severity: critical}

@@ -85,7 +85,7 @@ TEST(each_record_is_in_one_object_when_its_window_moves_to_a_corrected_definitio
     assert_holds(with_outage(SEARCH_ALL_RULES), 10000);
 }
 
-/* The last one is a limit that docs/using/delivery-trouble.md states. */
+/* The last one is a limit that docs/using/delivery.md states. */
 TEST(each_condition_of_a_move_is_needed)
 {
     const enum search_without all[] = {SEARCH_MOVE_NOT_STORED, SEARCH_MOVE_NOT_CHECKED,
