@@ -110,12 +110,15 @@ static void see_string(struct inferred *shape, struct bytes text)
     struct numeral numeral;
     struct iso_time iso;
     int64_t value = 0;
-    shape->has_other_text |=
-        text.size < strlen("2026-02-01 10:00:00") || !times_read_iso(text, &iso);
+    bool is_other = text.size < strlen("2026-02-01 10:00:00") || !times_read_iso(text, &iso);
+    shape->has_other_text |= is_other;
     if (text.size == 0) {
         return;
     }
-    if (numeral_read(text, &numeral) || times_read_timestamp(text, true, &value) != NULL) {
+    bool is_numeral = numeral_read(text, &numeral);
+    shape->has_words |=
+        is_other && (!is_numeral || numeral_is_code(text) || text.size > DOUBLE_DIGITS - 2);
+    if (is_numeral || times_read_timestamp(text, true, &value) != NULL) {
         shape->seen |= SEEN_STRING;
         return;
     }

@@ -27,6 +27,7 @@ struct inferred {
     bool is_beyond_53_bits, is_beyond_bigint, is_beyond_64_bits; /* an integer was */
     bool has_null;
     bool has_other_text;   /* a string that is no ISO time with seconds */
+    bool has_words;        /* such a string that is not empty, nor a short number like "12.5" */
     bool is_beyond_double; /* a number has digits that a double would lose */
     bool is_key;           /* so its integers need no room for fractions */
     bool is_map;           /* its names are data rather than fields */

@@ -194,9 +194,12 @@ def test_a_column_that_begins_empty_has_numbers(stream):
 def test_a_star_names_fields_that_the_sample_lacked(stream):
     early, late = b'{"a":1,"o":{"x":1}}\n', b'{"a":2,"ab":1,"o":{"y":1}}\n{"o":null}\n'
     assert stream.put(early * 300 + late * 2, "--key", "k")[0] == 0
-    said = stream.sql("SELECT * FROM $s")[1]
+
+    def follow(columns):
+        return stream.cluster.run("weir", "sql", "--from", "trim-horizon", "--count", "304", "-c", f"SELECT {columns} FROM {stream.name}").stderr
+    said = follow("*")
     assert said.count("leaves out") == 2 and "field ab," in said and "field y," in said
-    assert "leaves out" not in stream.sql("SELECT a FROM $s")[1]
+    assert "leaves out" not in follow("a") + stream.sql("SELECT * FROM $s")[1]
 
 
 def test_a_column_that_is_empty_in_the_whole_sample_gets_a_warning(stream):

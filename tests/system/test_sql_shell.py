@@ -128,7 +128,7 @@ def test_csv_and_a_table_keep_text_as_text(cluster):
 def untidy(cluster):
     def record(n):
         row = {"n": n, "at": 1772359200 + n if n < 30000 or n % 2 else (1772359200 + n) * 1000, "city": f'K\u00f6ln "{n % 7}"'}
-        row |= {"d": n % 5000, "pad": os.urandom(60).hex()} | ({"late": 1} if n == 20000 else {})
+        row |= {"d": n % 5000, "pad": os.urandom(60).hex()} | ({f"late{n}": 1} if 10000 <= n < 25000 and n % 500 == 0 else {})
         return "{broken" if n % 9001 == 9000 else [row, row] if n % 1000 == 999 else row
     cluster.create("untidy", 4)
     put(cluster, "untidy", map(record, range(30010)))
@@ -161,6 +161,27 @@ def test_a_period_has_its_own_fields(cluster):
     change = put(cluster, "grown", ({"n": n, "old": 1} for n in range(300)))
     put(cluster, "grown", [{"n": 300, "added": 2}])
     assert ask(cluster, "SELECT * FROM grown", "--from", change + "Z", "--until-now") == ([{"n": 300, "old": None, "added": 2}], 1)
+
+
+@pytest.mark.main
+def test_columns_come_from_the_whole_period(cluster):
+    cluster.create("drifted", 2)
+    usual = {"zip": 50667, "total": 9, "at": "2026-03-01 10:00:00", "items": [{"sku": "a", "qty": 9}], "pad": ""}
+    odd = [{"zip": "SW1", "coupon": "VIP"}, {"total": "10.5", "at": ""}, {"total": "", "items": [{"sku": "b", "qty": 10}]}]
+    put(cluster, "drifted", (usual | {"pad": os.urandom(100).hex()} | row for row in [{}] * 1500 + odd + [{}] * 1500))
+    for sql, wanted in [("COUNT(zip), COUNT(coupon), MAX(total), COUNT(total), MAX(HOUR(`at`)) FROM drifted", [3003, 1, 10.5, 3002, 10]),
+                        ("MAX(i.qty), SUM(i.qty * 2) FROM drifted, UNNEST(items) AS t(i)", [10, 54056]),
+                        ("items[1].sku, MAX(items[1].qty) FROM drifted GROUP BY items[1].sku ORDER BY 2 DESC LIMIT 1", ["b", 10])]:
+        said = cluster.run("weir", "sql", "--until-now", "-c", "SELECT " + sql)
+        assert list(json.loads(said.stdout)["row"].values()) == wanted
+        assert " 0 errors" in said.stderr and said.stderr.count("has numbers and text") == ("zip" in sql)
+    assert list(ask(cluster, "SELECT * FROM drifted LIMIT 1")[0][0]) == [*usual, "coupon"]
+
+
+def test_a_long_period_has_the_columns_of_its_newest_records(cluster):
+    cluster.create("long", 1)
+    put(cluster, "long", ({"n": n, "pad": os.urandom(20).hex()} | ({"added": 1} if n >= 24990 else {}) for n in range(25000)))
+    assert ask(cluster, "SELECT COUNT(added) AS n FROM `long`") == ([{"n": 10}], 25000)
 
 
 def test_an_empty_stream_has_no_rows(cluster):

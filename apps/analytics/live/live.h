@@ -159,8 +159,11 @@ bool live_recall_versions(const struct versions_request *request, const char *na
 struct sample_request {
     struct weir_client *client;
     const char *stream;
-    size_t most;           /* records */
-    uint64_t also_from_ms; /* as many are added from this time on, beside the oldest; 0: none */
+    size_t most; /* of the oldest records */
+    /* Adds the records of a period: all, if they are at most 20,000 and 16 MiB and take at most 5 s. Otherwise
+     * it adds some of the first, and the newest of each shard. */
+    bool has_period;
+    uint64_t from_ms, until_ms; /* of arrival; 0: no bound */
     uint32_t timeout_ms;
     /* For records with a registry's header. NULL: they are sampled as they are. */
     const struct registry_choice *choice;

@@ -68,8 +68,19 @@ int sql_create(struct program *program, const char *name, const struct sql_sourc
 int sql_get_body(struct program *program, const char *name, struct weir_definitions **out,
                  struct arena *arena, struct definition_body *body);
 
+enum { SQL_MIXED_MAX = 64 };
+
+struct sql_inference {
+    const struct program *program;
+    /* The last columns that have numbers and text, by the addresses of their names in the plan. */
+    const uint8_t *mixed[SQL_MIXED_MAX];
+    size_t mixed_count;
+};
+
 /* The streams of the cluster, for plan_new(). */
-struct plan_given sql_given(struct program *program);
+struct plan_given sql_given(struct sql_inference *inference);
+/* Of those that the plan reads. */
+void sql_warn_of_mixed_columns(const struct sql_inference *inference, const struct plan *plan);
 
 /* ---- rows for people and programs ---- */
 

@@ -16,168 +16,8 @@
 #include "apps/cli/sql/sql.h"
 #include "base/clock.h"
 #include "lib/record/unmatched.h"
-#include "lib/sql/record/stated.h"
 
-enum { SAMPLE_RECORDS = 200, PROGRESS_EVERY_MS = 500 };
-
-/* ---- what the streams are ---- */
-
-static void warn_of_empty_columns(const struct program *program, const char *name,
-                                  const struct sample *sample)
-{
-    if (sample_is_full(sample) && sample_has_empty_column(sample)) {
-        (void)fprintf(
-            stderr,
-            "%s: warning: some columns of %s have no value in the sample, and count as text: declare those that have numbers\n",
-            program->name, name);
-    }
-}
-
-static struct sample_request sample_request_of(const struct program *program, const char *stream,
-                                               const struct registry_choice *choice)
-{
-    return (struct sample_request){.client = program->client,
-                                   .stream = stream,
-                                   .most = SAMPLE_RECORDS,
-                                   .timeout_ms = program->timeout_ms,
-                                   .choice = choice};
-}
-
-static enum status sample_into(struct program *program, const char *name, struct statement *input,
-                               struct arena *arena, struct error *error)
-{
-    struct weir_error why;
-    struct sample *sample = sample_new(arena);
-    struct record_column *columns;
-    if (!sample || !name) {
-        return error_set(error, STATUS_NO_MEMORY, "out of memory");
-    }
-    struct sample_request request = sample_request_of(program, name, &input->registry);
-    struct read_place from;
-    if (program->until_now && program->from != NULL &&
-        place_read(program->from, program->from_what, &from, &(struct error){0}) == STATUS_OK) {
-        request.also_from_ms = from.timestamp_ms; /* the period may have newer fields */
-    }
-    if (live_sample(&request, sample, &why) != WEIR_OK) {
-        return error_set(error, (enum status)why.status, "%s", why.text);
-    }
-    const struct stated_sample *stated = sample_stated(sample);
-    if (stated) {
-        input->column_text = stated_column_text(stated, input->format.is_debezium, arena);
-        input->format.has_schema = request.registry[0] != '\0';
-        return STATUS_OK;
-    }
-    warn_of_empty_columns(program, name, sample);
-    size_t count = sample_columns(sample, &input->format, &columns);
-    struct definition **end = &input->columns;
-    for (size_t i = 0; i < count; i++) {
-        *end = arena_take(arena, sizeof(**end));
-        if (!*end) {
-            return error_set(error, STATUS_NO_MEMORY, "out of memory");
-        }
-        **end = (struct definition){.place = input->name_place,
-                                    .name = columns[i].name,
-                                    .type = columns[i].type,
-                                    .mapping = columns[i].path};
-        end = &(*end)->next;
-    }
-    return STATUS_OK;
-}
-
-/* FROM orders means the stream 'orders', though the name has become upper case. */
-static enum status describe(void *context, struct statement *input, struct arena *arena,
-                            struct error *error)
-{
-    struct program *program = context;
-    struct weir_stream_list *list = NULL;
-    struct weir_error why;
-    if (weir_stream_list(program->client, program->timeout_ms, &list, &why) != WEIR_OK) {
-        return error_set(error, (enum status)why.status, "%s", why.text);
-    }
-    const char *found = NULL;
-    for (size_t i = 0; i < list->count; i++) {
-        const char *name = list->streams[i].name;
-        bool is_like = strlen(name) == input->target.size &&
-                       strncasecmp(name, (const char *)input->target.data, input->target.size) == 0;
-        bool is_same = is_like && memcmp(name, input->target.data, input->target.size) == 0;
-        found = is_same || (is_like && !found) ? name : found;
-    }
-    enum status status = STATUS_NOT_FOUND;
-    if (found) {
-        input->target = arena_copy(arena, bytes_of_string(found));
-        status = sample_into(program, (const char *)input->target.data, input, arena, error);
-    }
-    weir_stream_list_free(list);
-    return status;
-}
-
-struct plan_given sql_given(struct program *program)
-{
-    return (struct plan_given){.describe = describe,
-                               .context = program,
-                               .is_bounded = program->until_now,
-                               .now_ms = (int64_t)clock_unix_ms(),
-                               .wants_retractions =
-                                   program->json && args_given(&program->args, "--changes", 0)};
-}
-
-static int print_columns(const struct program *program, struct sample *sample, struct bytes sql)
-{
-    struct record_format format;
-    struct record_column *columns;
-    struct json json = {0};
-    const struct stated_sample *stated = sample_stated(sample);
-    size_t count = stated ? 0 : sample_columns(sample, &format, &columns);
-    json_object_begin(&json, NULL);
-    json_array_begin(&json, "columns");
-    for (const struct stated_column *c = stated ? stated->columns : NULL; c; c = c->next) {
-        json_object_begin(&json, NULL);
-        json_text(&json, "name", c->name);
-        json_text(&json, "type", c->type);
-        json_object_end(&json);
-    }
-    for (size_t i = 0; i < count; i++) {
-        json_object_begin(&json, NULL);
-        json_text(&json, "name", columns[i].name);
-        json_text(&json, "type", sample_declared_type(sample, i));
-        json_object_end(&json);
-    }
-    json_array_end(&json);
-    json_text(&json, "sql", sql);
-    json_object_end(&json);
-    return program_print_json(program, &json);
-}
-
-int run_sql_discover(struct program *program, const char *const *words)
-{
-    struct arena arena = {0};
-    struct weir_error error;
-    struct buf text = {0};
-    struct sample *sample = sample_new(&arena);
-    int exit_code = EXIT_CODE_OK;
-    const char *registry = args_given(&program->args, "--registry", 0);
-    const struct registry_choice choice = {.name = bytes_of_string(registry ? registry : "")};
-    struct sample_request request = sample_request_of(program, words[0], &choice);
-    if (!sample || live_sample(&request, sample, &error) != WEIR_OK) {
-        exit_code = sample ? program_error(program, &error)
-                           : program_fail(program, WEIR_NO_MEMORY, "out of memory");
-    } else {
-        warn_of_empty_columns(program, words[0], sample);
-        if (sample_stated(sample)) {
-            stated_print(sample_stated(sample), words[0], request.registry, &text);
-        } else {
-            sample_print(sample, bytes_of_string(words[0]), bytes_of_string(words[0]), &text);
-        }
-        if (program->json) {
-            exit_code = print_columns(program, sample, buf_bytes(&text));
-        } else {
-            (void)print_data(buf_bytes(&text));
-        }
-    }
-    buf_release(&text);
-    arena_release(&arena);
-    return exit_code;
-}
+enum { PROGRESS_EVERY_MS = 500 };
 
 /* ---- checking ---- */
 
@@ -557,16 +397,19 @@ static bool writes_period(const struct program *program, struct bytes code,
 
 int sql_run(struct program *program, const char *path, struct bytes code)
 {
-    struct plan_given given = sql_given(program);
+    struct sql_inference inference = {.program = program};
+    struct plan_given given = sql_given(&inference);
     bool only_checks = args_given(&program->args, "--check", 0) != NULL;
     if (only_checks && program->json) {
         return check_as_json(program, code, &given);
     }
     given.is_bounded &= !writes_period(program, code, &given);
+    inference = (struct sql_inference){.program = program};
     struct plan *plan = sql_plan(path, code, &given);
     if (!plan) {
         return EXIT_CODE_FAILED;
     }
+    sql_warn_of_mixed_columns(&inference, plan);
     AUTO(table_files_release) struct table_files tables = {0};
     int exit_code = plan->input_count > 0
                         ? sql_read_tables(program, path, code, plan, false, &tables)

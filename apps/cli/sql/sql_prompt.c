@@ -70,7 +70,8 @@ static int take_statement(struct program *program, struct buf *kept, struct byte
         return sql_run(program, "sql", buf_bytes(&whole));
     }
     struct sql_errors errors = {0};
-    struct plan_given given = sql_given(program);
+    struct sql_inference inference = {.program = program};
+    struct plan_given given = sql_given(&inference);
     struct plan *plan = plan_new(buf_bytes(&whole), &given, &errors);
     if (!plan) {
         (void)sql_report("sql", buf_bytes(&whole), &errors);

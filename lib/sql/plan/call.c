@@ -60,7 +60,10 @@ static bool bind_arguments(struct call *call, size_t from)
     struct binder inner = *call->binder;
     inner.caller = call->node;
     for (; from < nodes->count; from++) {
-        call->arguments[from] = bind_node(&inner, nodes->list[from]);
+        const struct node *argument = nodes->list[from];
+        bool is_array = from == 0 && is_call(call->node, "[]");
+        call->arguments[from] =
+            bind_node(&inner, is_array ? prefer_typed_array(&inner, argument) : argument);
         if (!call->arguments[from]) {
             return false;
         }

@@ -1,6 +1,8 @@
 /* The columns of an input that its declaration leaves to be found in the stream's records, or in their
  * schemas. Only a query has them: the text of an application must give the same plan for ever. */
 #include "lib/sql/plan/connector.h"
+#include "lib/sql/plan/nested.h"
+#include "lib/sql/record/discover.h"
 
 /* ksqlDB's tables often declare only their key, and take the other columns from the value's schema. */
 bool input_lacks_columns(const struct planner *planner, const struct statement *input)
@@ -64,6 +66,23 @@ static struct definition *parse_stated_columns(struct planner *planner,
     return columns;
 }
 
+/* If they cannot be declared, as with two fields that differ only in case, the elements stay text. */
+static void add_typed_arrays(struct planner *planner, struct statement *found)
+{
+    struct definition **end = &found->columns;
+    while (*end) {
+        end = &(*end)->next;
+    }
+    *end = sql_parse_stated_columns(found->column_text, planner->plan->rules,
+                                    (struct script *)(uintptr_t)planner->script,
+                                    &planner->plan->arena, &(struct sql_errors){0});
+    for (struct definition *d = *end; d; d = d->next) {
+        d->place = found->name_place;
+        d->is_hidden = true;
+    }
+    found->column_text.size = 0;
+}
+
 static void take_found_format(struct plan *plan, struct statement *input,
                               const struct statement *found)
 {
@@ -100,6 +119,9 @@ enum status input_infer_columns(struct planner *planner, struct statement *input
     if (status != STATUS_OK) {
         return status;
     }
+    if (found.column_text.size > 0 && found.columns) {
+        add_typed_arrays(planner, &found);
+    }
     if (found.column_text.size > 0 && !(found.columns = parse_stated_columns(planner, &found))) {
         return STATUS_INVALID;
     }
@@ -107,6 +129,30 @@ enum status input_infer_columns(struct planner *planner, struct statement *input
     input->columns = merge_columns(planner, input->columns, found.columns);
     take_found_format(planner->plan, input, &found);
     return STATUS_OK;
+}
+
+const struct node *prefer_typed_array(struct binder *binder, const struct node *array)
+{
+    struct planner *planner = binder->planner;
+    const struct relation *rows = binder->relation;
+    const struct visible *text =
+        planner->is_standard && !binder->grouping && array->kind == NODE_NAME
+            ? name_resolve(binder, array, true)
+            : NULL;
+    if (!text) {
+        return array;
+    }
+    struct bytes name =
+        arena_format(&planner->plan->arena, "%.*s" TYPED_ARRAY_SUFFIX, NAME_ARGUMENTS(text->name));
+    for (size_t i = 0; i < rows->count; i++) {
+        const struct visible *column = &rows->columns[i];
+        if (column->is_hidden && bytes_equal(column->name, name) &&
+            bytes_equal(column->source, text->source)) {
+            column_note_read(planner, column);
+            return made_column(planner, array->place, rows, i);
+        }
+    }
+    return array;
 }
 
 /* A column is known by its stream and its name, so it keeps its unit through updates of the text. */

@@ -32,6 +32,10 @@ bool nested_check_sortable(struct planner *planner, struct place place, struct t
 /* Prepares the arguments of an enum compare, or -1 for IS DISTINCT. False: out of memory. */
 bool call_compare_nested(struct call *call, int comparison);
 
+/* An undeclared array is text, but the sample may have given it a hidden copy with its types. For reading
+ * its elements: that copy if `array` names such a column, else `array`. */
+const struct node *prefer_typed_array(struct binder *binder, const struct node *array);
+
 /* ARRAY<STRING> or MAP<STRING, STRING>. */
 struct type nested_strings(struct planner *planner, bool is_map);
 

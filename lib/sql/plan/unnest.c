@@ -1,6 +1,6 @@
 /* CROSS JOIN UNNEST(array): a row for each element. */
 #include "lib/sql/operator/nested.h"
-#include "lib/sql/plan/internal.h"
+#include "lib/sql/plan/nested.h"
 
 struct naming {
     struct planner *planner;
@@ -99,7 +99,7 @@ bool plan_unnest(struct planner *planner, const struct source *join, struct rela
         return false;
     }
     struct binder binder = {.planner = planner, .relation = rows};
-    struct expression *array = bind_node(&binder, join->right->array);
+    struct expression *array = bind_node(&binder, prefer_typed_array(&binder, join->right->array));
     if (array && type_is_nested(array->type) && planner->plan->rules >= SQL_RULES_2 &&
         planner->script->shapes[array->type.precision].key.kind != TYPE_NULL) {
         array = bind_node(&binder,

@@ -1,5 +1,7 @@
 /* What columns a sample of records has. Later records will have longer texts and other numbers, so
  * each column gets the widest type of its kind. */
+#include "lib/sql/record/discover.h"
+
 #include "base/cleanup.h"
 #include "base/text.h"
 #include "lib/record/debezium.h"
@@ -22,6 +24,7 @@ struct sample {
     bool has_rows_below_header;        /* in the same record */
     bool has_gzip, has_debezium, is_cut_short;
     bool is_declaration;    /* the columns are proposed to a person, and need not be those of 1.0 */
+    bool is_of_period;      /* see sample_cover_period() */
     struct sample *further; /* only for the types of columns that have no value here; or NULL */
     size_t bytes;           /* of its records, unpacked */
     struct stated_sample stated;
@@ -219,6 +222,11 @@ static const struct inferred *deciding_values(const struct inferred *values,
 
 /* ---- columns ---- */
 
+void sample_cover_period(struct sample *sample)
+{
+    sample->is_of_period = true;
+}
+
 /* Letters, digits and _, no digit first, at most 100; what is left behind COL_ else. */
 static struct bytes good_name(struct sample *sample, struct bytes name)
 {
@@ -259,6 +267,22 @@ static struct type scalar_type(const struct inferred *values)
                                                           : TYPE_DOUBLE);
 }
 
+/* Among many records, some have "12.5" for 12.5, or "" for null. The column's type reads those too. */
+static struct type column_type(const struct sample *sample, const struct inferred *values)
+{
+    struct inferred typed = *values;
+    if (sample->is_of_period && !values->has_words) {
+        typed.seen &= values->seen & SEEN_NUMBER ? ~(unsigned)SEEN_STRING : ~0U;
+        typed.has_other_text = false;
+    }
+    return typed.has_other_text ? type_string() : scalar_type(&typed);
+}
+
+bool sample_has_numbers_as_text(const struct sample *sample, size_t column)
+{
+    return (sample->values[column]->seen & SEEN_NUMBER) && sample->values[column]->has_words;
+}
+
 static void add_column(struct sample *sample, struct bytes name, struct bytes path,
                        const struct inferred *values)
 {
@@ -269,10 +293,8 @@ static void add_column(struct sample *sample, struct bytes name, struct bytes pa
             k = (size_t)-1;
         }
     }
-    sample->columns[i] = (struct record_column){
-        .name = name,
-        .path = path,
-        .type = values->has_other_text ? type_string() : scalar_type(values)};
+    sample->columns[i] =
+        (struct record_column){.name = name, .path = path, .type = column_type(sample, values)};
     sample->values[sample->count++] = values;
 }
 
@@ -398,6 +420,27 @@ struct bytes sample_declared_type(struct sample *sample, size_t column)
     struct bytes copy = arena_copy(sample->arena, buf_bytes(&text));
     buf_release(&text);
     return copy;
+}
+
+struct bytes sample_typed_arrays(struct sample *sample)
+{
+    enum { ARRAYS_MAX = 8 }; /* a text has a limited number of nested types */
+    AUTO(buf_release) struct buf text = {0};
+    for (size_t i = 0, count = 0; i < sample->count && count < ARRAYS_MAX; i++) {
+        const struct inferred *values = sample->values[i], *element = values->element;
+        if (inferred_kind(values) != SEEN_ARRAY ||
+            (inferred_kind(element) != SEEN_NUMBER &&
+             (inferred_kind(element) != SEEN_OBJECT || element->field_count < 2))) {
+            continue;
+        }
+        struct bytes name = arena_format(sample->arena, "%s" TYPED_ARRAY_SUFFIX,
+                                         (const char *)sample->columns[i].name.data);
+        print_quoted(&text, count++ > 0 ? ", " : "", name, '"');
+        print(&text, bytes_of(" ", 1));
+        print_type(&text, values);
+        print_quoted(&text, " MAPPING ", sample->columns[i].path, '\'');
+    }
+    return arena_copy(sample->arena, buf_bytes(&text));
 }
 
 /* The columns of JSON without a schema get the types of their values. */
