@@ -265,7 +265,7 @@ static void on_reading_ready(struct base_request *r, struct shard *shard,
         request_fail(r, status, status_text(status));
         return;
     }
-    const uint64_t bytes = directory->summary.clean_bytes + directory->summary.other_bytes;
+    const uint64_t bytes = directory->summary.stored_bytes;
     reply_expanded(api, p->call, shard, &p->wish, &read,
                    1 + bytes / max_u64(directory->count, 1) * (directory->count - index));
     free(p);

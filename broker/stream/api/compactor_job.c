@@ -203,6 +203,17 @@ static void call_link(struct compactor_job *job, const struct route_shard *row, 
                     net_now_ms(job->api->options.loop) + JOB_LINK_MS, on_link_replied);
 }
 
+static void begin_job_pass(struct compactor_job *job)
+{
+    struct pass_plan plan = job->order.plan;
+    plan.is_dry |= job->order.tries_first;
+    pass_free(job->pass);
+    job->pass = pass_new(&plan);
+    job->link_index = 0;
+    job->step = STEP_PASS;
+    job_stepped(job, job->pass != NULL ? STATUS_OK : STATUS_NO_MEMORY, NULL);
+}
+
 static void ask_links(struct compactor_job *job)
 {
     struct pass_plan *plan = &job->order.plan;
@@ -213,10 +224,7 @@ static void ask_links(struct compactor_job *job)
         job_change(job, JOB_ENDED);
     } else {
         plan->dirty_records += job->later_seen;
-        job->link_index = 0;
-        job->step = STEP_PASS;
-        job->pass = pass_new(plan);
-        job_stepped(job, job->pass != NULL ? STATUS_OK : STATUS_NO_MEMORY, NULL);
+        begin_job_pass(job);
     }
 }
 
@@ -292,7 +300,7 @@ static bool check_room(struct compactor_job *job, const struct shard *shard)
     const double share = (double)counts.keys / (double)max_u64(counts.mapped_records, 1);
     const uint64_t bytes =
         !plan->compacts ? max_u64(shard_log_segment_bytes(shard->log), job->source_bytes)
-                        : plan->summary.clean_bytes + plan->summary.other_bytes +
+                        : plan->summary.stored_bytes +
                               (uint64_t)((double)counts.mapped_bytes * (share < 1 ? share : 1));
     struct store_status disk;
     store_status(shards_store(job->api->options.shards), &disk);
@@ -317,6 +325,9 @@ static void run_pass(struct compactor_job *job, struct shard *shard)
             put_part(job, shard,
                      &(struct base_part){BATCH_CHUNK, chunk.codec, chunk.key_id, chunk.payload});
         }
+    } else if (phase == PASS_DONE && job->order.tries_first) {
+        job->order.tries_first = false;
+        begin_job_pass(job);
     } else if (phase == PASS_DONE ||
                (plan->is_dry && plan->erasure != 0 && pass_counts(job->pass).removed > 0)) {
         job_change(job, plan->is_dry ? JOB_ENDED : JOB_COPIED);

@@ -7,6 +7,9 @@ struct job_order {
     const struct compactor_options *options;
     uint64_t shard;
     struct pass_plan plan; /* the job sets `first` */
+    /* A dry pass comes first. Otherwise a disabled key in the middle of a base would have the chunks
+     * before it appended again and again. */
+    bool tries_first;
     /* Of a dry pass: it ends at once if the later links have as many compacted records as this. */
     uint64_t later_seen;
     /* It has copied everything and waits for job_publish(), or it has ended and can be freed. It never

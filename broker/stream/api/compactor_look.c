@@ -44,7 +44,7 @@ static void set_state(const struct look *l, Weir__ShardCompaction__State state)
 
 static void block(const struct look *l, const char *reason)
 {
-    (void)error_set(&l->w->failure, STATUS_UNAVAILABLE, "%s", reason);
+    (void)error_set(&l->w->failure, STATUS_STALE, "%s", reason);
     set_state(l, STATE(BLOCKED));
 }
 
@@ -70,7 +70,7 @@ static void note_result(struct watched *w, const struct job_view *job)
         const struct kafka_compaction settings = kafka_compaction_of(route_topic(stream));
         w->has_gain = compaction_has_gain(&settings, job->counts.kept, job->counts.removed);
     } else {
-        w->has_gain = false;
+        w->has_gain = w->has_failed = false;
         trace(TRACE_DEBUG, "compaction",
               "shard %s: below offset %llu, %llu records stay and %llu go", SHARD_NAME(w->node.key),
               (unsigned long long)plan->cut, (unsigned long long)job->counts.kept,
@@ -104,6 +104,7 @@ static void tidy_job(struct watched *w)
               "shard %s: %s", SHARD_NAME(w->node.key), job.error.text);
         w->failure = job.error;
         w->not_before_ms += FAILED_PAUSE_MS;
+        w->has_failed = true;
     }
     job_free(w->job);
     w->job = NULL;
@@ -161,6 +162,7 @@ static void start_job(const struct look *l, uint64_t erasure, bool is_dry)
         block(l, obstacle);
         return;
     }
+    w->failure.status = w->failure.status == STATUS_STALE ? STATUS_OK : w->failure.status;
     if (loop_ms(w) < w->not_before_ms || c->running != NULL) {
         if (c->running != NULL && list_empty(&w->turn)) {
             list_push(&c->waiting, &w->turn);
@@ -186,6 +188,7 @@ static void start_job(const struct look *l, uint64_t erasure, bool is_dry)
                  .keeps_tombstones = facts->keeps_tombstones,
                  .drops_aged = compaction_drops_aged(facts),
                  .erasure = erasure},
+        .tries_first = w->has_failed && !is_dry,
         .later_seen = w->later_seen,
         .on_change = on_job_changed,
         .owner = w};
@@ -267,7 +270,7 @@ static void find_dirty(struct look *l)
         return;
     }
     const struct partition_bounds bounds = partition_bounds(api, p);
-    const uint64_t from = max_u64(l->shard->log_start, facts->base.directory);
+    const uint64_t from = shard_above_base(l->shard);
     facts->settings = kafka_compaction_of(topic);
     facts->keeps_tombstones = topic->n_closed > 0 || l->row->parent_count > 0;
     facts->is_closed = !kafka_link_is_last(&p->link) && l->shard->sealed;
@@ -275,7 +278,7 @@ static void find_dirty(struct look *l)
     facts->dirty_records =
         kafka_records_between(max_u64(bounds.first, facts->summary.clean_ordinal), bounds.next);
     if (facts->dirty_records > 0 && from < l->shard->commit) {
-        facts->dirty_bytes = shard_log_bytes_between(l->shard->log, from, l->shard->commit, NULL);
+        facts->log_bytes = shard_log_bytes_between(l->shard->log, from, l->shard->commit, NULL);
     }
 }
 
@@ -287,6 +290,7 @@ static void trim_replaced(struct look *l)
     const uint64_t cut = facts->base.cut;
     const bool is_archived = shard_retention(shard).local_s != 0;
     const uint64_t limit = is_archived ? min_u64(cut, shard_archive_limit(shard)) : cut;
+    facts->first = shard_first(shard);
     facts->log_start = shard->log_start;
     facts->is_replicated = shard_voters_have(shard, shard_newest_base(shard).end);
     facts->segment_below_cut = shard_log_retention(shard->log, UINT64_MAX, cut);

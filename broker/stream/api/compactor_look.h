@@ -14,6 +14,7 @@ struct watched {
     uint32_t epoch;
     Weir__ShardCompaction report; /* its `reason` is that of `failure` */
     struct error failure;         /* of the last attempt, until one succeeds */
+    bool has_failed;              /* a pass has, and none has succeeded since */
     uint64_t not_before_ms;
 
     struct compactor_job *job;

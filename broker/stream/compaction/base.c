@@ -82,7 +82,7 @@ enum status base_chunk_next(struct base_cursor *cursor, struct bytes *out_payloa
 /* ---- the directory ---- */
 
 enum { DIRECTORY_HEAD_BYTES = 4 + sizeof(struct base_summary) };
-static_assert(sizeof(struct base_summary) == 88 && sizeof(struct base_entry) == 48, "the format");
+static_assert(sizeof(struct base_summary) == 96 && sizeof(struct base_entry) == 48, "the format");
 static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "both are stored as they are in memory");
 static_assert(DIRECTORY_HEAD_BYTES + BASE_CHUNKS_MAX * sizeof(struct base_entry) <=
                   BATCH_PAYLOAD_MAX,

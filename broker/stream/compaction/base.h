@@ -46,6 +46,7 @@ struct base_summary {
      * there were more keys than fit into memory. */
     uint64_t clean_end, clean_ordinal, clean_ms;
     uint64_t clean_records, clean_bytes, other_bytes; /* bytes before the chunks' compression */
+    uint64_t stored_bytes;                            /* of all chunks */
     /* The tombstones below `aging_end` have replaced their keys' values since `aging_ms`. 0: none of
      * them can go. */
     uint64_t aging_end, aging_ms;

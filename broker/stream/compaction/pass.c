@@ -28,6 +28,7 @@ struct pass {
     uint64_t offset;
     struct pass_counts counts;
     struct base_summary summary;
+    struct batch_base found;
     uint64_t first_ordinal;
     bool has_begun;                 /* PASS_COPY has seen a batch */
     bool may_hide_value;            /* a record stays that a later tombstone must go on hiding */
@@ -190,6 +191,7 @@ NODISCARD static enum status finish_chunk(struct pass *pass)
         ready = (struct ready_chunk){pass->chunk, CODEC_NONE, pass->chunk_key};
         pass->chunk = (struct buf){0};
     }
+    pass->summary.stored_bytes += BATCH_HEADER_BYTES + ready.payload.size;
     pass->ready[pass->ready_count++] = ready;
     pass->entries[pass->entry_count++] = pass->greatest;
     pass->chunk.size = 0;
@@ -210,11 +212,11 @@ NODISCARD static enum status add_run(struct pass *pass, const struct batch_heade
                                !COMPACTION_MUTANT(MIXES_KEYS); /* C8 */
     *(h->base_offset < pass->summary.clean_end ? &pass->summary.clean_bytes
                                                : &pass->summary.other_bytes) += payload.size;
-    if (pass->plan.is_dry) {
-        return STATUS_OK;
-    }
     if (payload.size > BATCH_PAYLOAD_MAX - BASE_RUN_OVERHEAD_MAX) {
         return STATUS_TOO_LARGE;
+    }
+    if (pass->plan.is_dry) {
+        return STATUS_OK;
     }
     enum status status =
         has_other_key || pass->chunk.size + payload.size > most ? finish_chunk(pass) : STATUS_OK;
@@ -458,6 +460,8 @@ NODISCARD static enum status take_batch(struct pass *pass, const struct batch_he
         /* C6: this pass would lack its records, and have its chunks trimmed. */
         const struct batch_base found = batch_base_of(h);
         if (found.directory > pass->plan.old.directory && found.cut >= pass->plan.first) {
+            pass->found = found;
+            pass->found.next_cut = pass->found.next_cut_s = 0;
             return STATUS_STALE;
         }
     }
@@ -532,6 +536,11 @@ enum status pass_take_later(struct pass *pass, const struct bytes *pieces, uint3
     }
     *ordinal = status == STATUS_BUSY ? ordinal_end : *ordinal;
     return status == STATUS_MORE || status == STATUS_BUSY ? STATUS_OK : status;
+}
+
+struct batch_base pass_found_base(const struct pass *pass)
+{
+    return pass->found;
 }
 
 void pass_set_filter(struct pass *pass, struct pass_filter filter)

@@ -28,7 +28,8 @@ static uint64_t age_ms(const struct compaction_facts *facts, uint64_t since_ms)
 
 bool compaction_drops_aged(const struct compaction_facts *facts)
 {
-    return facts->summary.aging_end != 0 &&
+    /* A replica that is away may yet serve the values that they replace. */
+    return facts->summary.aging_end != 0 && facts->is_replicated &&
            age_ms(facts, facts->summary.aging_ms) >= facts->settings.delete_retention_ms;
 }
 
@@ -62,17 +63,23 @@ static bool is_due(const struct compaction_facts *facts)
     if (facts->dirty_records == 0) {
         return false;
     }
-    /* The log may have given most of them to the archive. */
-    const uint64_t each =
-        clean->clean_records > 0 ? clean->clean_bytes / clean->clean_records : GUESSED_RECORD_BYTES;
-    const uint64_t bytes = facts->dirty_bytes + clean->other_bytes;
-    const uint64_t guess = max_u64(bytes, min_u64(facts->dirty_records, UINT32_MAX) * each);
     const uint64_t age = age_ms(facts, clean->clean_ms);
+    if (settings->max_lag_ms != INT64_MAX && age + settings->min_lag_ms >= settings->max_lag_ms) {
+        return true;
+    }
+    const uint64_t plain = max_u64(clean->clean_bytes + clean->other_bytes, 1);
+    const uint64_t clean_bytes =
+        (uint64_t)((double)clean->stored_bytes * (double)clean->clean_bytes / (double)plain);
+    uint64_t bytes = facts->log_bytes - min_u64(clean_bytes, facts->log_bytes);
+    if (facts->log_start >
+        max_u64(facts->base.cut, facts->first)) { /* the archive has the others */
+        const uint64_t each = clean->clean_records > 0 ? clean_bytes / clean->clean_records + 1
+                                                       : GUESSED_RECORD_BYTES;
+        bytes = max_u64(bytes, min_u64(facts->dirty_records, UINT32_MAX) * each);
+    }
     const bool is_ripe = facts->is_closed || age >= settings->segment_ms ||
-                         guess >= min_u64(settings->segment_bytes, COMPACTION_DIRTY_BYTES);
-    return age + settings->min_lag_ms >= settings->max_lag_ms && settings->max_lag_ms != INT64_MAX
-               ? true
-               : is_ripe && has_share(guess, clean->clean_bytes, settings->dirty_ratio);
+                         bytes >= min_u64(settings->segment_bytes, COMPACTION_DIRTY_BYTES);
+    return is_ripe && has_share(bytes, clean_bytes, settings->dirty_ratio);
 }
 
 enum compaction_step compaction_next_step(const struct compaction_facts *facts)

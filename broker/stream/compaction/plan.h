@@ -15,11 +15,11 @@ struct compaction_facts {
     struct batch_base base;      /* as far as it counts */
     struct base_summary summary; /* of its directory; without one, zeros but for `clean_ms` */
     uint64_t dirty_records;      /* of the topic from `clean_end` on */
-    uint64_t dirty_bytes;        /* of those, as far as they are in the log */
+    uint64_t log_bytes;          /* from the cut on, so with the chunks */
     bool is_closed;
     bool has_gain; /* a dry pass has found that later links replace enough of its records */
 
-    uint64_t log_start;
+    uint64_t first, log_start;  /* the oldest offset that readers can have, and that the log has */
     uint64_t segment_below_cut; /* the log's highest segment base that is at most base.cut ... */
     uint64_t segment_below_archived; /* ... and that the archive, if any, also reaches */
     bool is_replicated;              /* every voter has the newest BASE */
