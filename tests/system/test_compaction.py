@@ -2,6 +2,7 @@
 import os
 import random
 import time
+import types
 
 import confluent_kafka
 import pytest
@@ -9,9 +10,10 @@ from archived import Records, archived
 from confluent_kafka import KafkaError as E
 from kafka_topic import SHARD, Topic
 
-from harness import attempt
+from harness import Cluster, attempt
 from harness.base import expect_throughout, patient, wait_for
 from harness.clients import unique
+from harness.flows import restart_later
 from harness.kafka_clients import CODECS, Kafka, batches_in, records_in
 
 EARLIEST, LATEST = -2, -1
@@ -232,3 +234,37 @@ def test_an_aggregate_keeps_the_tombstones_of_its_keys(archive, kafka):
         topic.write([(b"other", b"old")] + [(b"k3", None)] * (turn == 0) + [(b"other", b"new")])
         wait_for("a pass", 120, lambda: [record.key for record in topic.read()].count(b"other") == 1)
     assert [record.value for record in topic.read() if record.key == b"k3"][-1] is None
+
+
+def test_a_limit_by_size_counts_no_copy(archive, kafka):
+    """The table fits into retention.bytes, but not twice."""
+    topic = Compacted(archive, kafka, "cleanup.policy=compact,delete", f"retention.bytes={4 << 20}", SOON)
+    topic.write([(b"key-%d" % i, os.urandom(1000)) for i in range(3000)])
+    for turn in range(3):
+        topic.write(updates(turn))
+        topic.wait_compacted()
+    for _ in range(3):
+        topic.write([(os.urandom(8).hex().encode(), os.urandom(1000)) for _ in range(3000)])
+    assert topic.offsets(max(topic.history) - 3000) == list(range(max(topic.history) - 3000, max(topic.history) + 1))
+
+
+def test_the_records_of_a_base_expire_by_their_own_times(bin_dir, monkeypatch):
+    with Cluster(bin_dir, controllers=1, deliveries=0, analysts=0, kafka=True) as cluster, Kafka.of(cluster) as kafka:
+        topic = Compacted(types.SimpleNamespace(cluster=cluster), kafka, "cleanup.policy=compact,delete", "retention.ms=7200000", SOON,
+                          "message.timestamp.after.max.ms=36000000")
+        topic.write([(b"expires", b"1"), (b"key", b"1")])
+        restart_later(cluster, monkeypatch, 1)
+        topic.write([(b"key", b"2"), (b"stays", b"1"), (b"key", b"3")])
+        topic.wait_compacted()
+        assert topic.offsets() == [0, 3, 4]
+        restart_later(cluster, monkeypatch, 2.5)
+        for _ in range(2):  # before and after a pass has left the expired record out
+            wait_for("the expiry", 60, lambda: topic.offset_at(EARLIEST) > 0)
+            assert topic.offset_at(EARLIEST) <= 3 and topic.fetch(0).error_code == E.OFFSET_OUT_OF_RANGE
+            assert topic.offsets(2)[0] == 3
+            topic.write([(b"key", b"4"), (b"key", b"5")])
+            topic.wait_compacted(2)
+        restart_later(cluster, monkeypatch, 6)
+        wait_for("all has expired", 60, lambda: topic.offset_at(EARLIEST) == len(topic.history))
+        wait_for("the disks are freed", 120, lambda: not any(
+            b"stays" in open(path, "rb").read() for broker in BROKERS for path in cluster.paths(broker, "shards/*/*.log")))

@@ -158,18 +158,21 @@ static void on_seek_ready(struct base_request *r, struct shard *shard,
     seek->offset = !seek->is_found ? base->cut
                    : index == 0    ? base->first
                                    : base_directory_at(directory, index - 1).end;
+    seek->ordinal =
+        index == 0 ? base->first_ordinal : base_directory_at(directory, index - 1).ordinal_end;
     if (seek->is_found && !(is_by_time && seek->is_whole)) {
         const struct api_chunk *chunk =
             need_chunk(r, shard, base_directory_at(directory, index).offset);
         if (chunk == NULL) {
             return;
         }
-        if (chunk->plain.size > 0 &&
-            base_chunk_seek(buf_bytes(&chunk->plain), goal, &seek->offset) != STATUS_OK) {
+        if (chunk->plain.size > 0 && base_chunk_seek(buf_bytes(&chunk->plain), goal, &seek->offset,
+                                                     &seek->ordinal) != STATUS_OK) {
             request_fail(r, STATUS_CORRUPT, "the compacted records there are damaged");
             return;
         }
     }
+    seek->offset = max_u64(seek->offset, base->first); /* a floor may lie within a copied batch */
     seek->done(seek, NULL, NULL);
 }
 

@@ -25,8 +25,9 @@ struct base_seek {
     void (*done)(struct base_seek *seek, const struct error *error, const char *hint);
 
     bool is_found;
-    uint64_t offset; /* from where to read; the cut if nothing is found, and 0 without a base */
-    bool is_whole;   /* no record of the base is older than the goal's append time */
+    uint64_t offset;  /* from where to read; the cut if nothing is found, and 0 without a base */
+    uint64_t ordinal; /* if it is found: where the records before the offset end */
+    bool is_whole;    /* no record of the base is older than the goal's append time */
 
     struct base_request request;
 };

@@ -10,6 +10,7 @@
 #include "broker/stream/api/links.h"
 #include "broker/stream/api/partition_read.h"
 #include "broker/stream/shard/archive.h"
+#include "broker/stream/shard/floor.h"
 #include "proto/route/kafka.h"
 #include "proto/schema/compaction.pb-c.h"
 #include "proto/schema/locate.pb-c.h"
@@ -23,7 +24,14 @@ enum {
     JOB_LINK_MS = 30 * 1000,
 };
 
-enum job_step { STEP_FIND_FIRST, STEP_ASK_LINKS, STEP_PASS, STEP_DIRECTORY, STEP_BASE };
+enum job_step {
+    STEP_FIND_FIRST,
+    STEP_FIND_IN_LOG,
+    STEP_ASK_LINKS,
+    STEP_PASS,
+    STEP_DIRECTORY,
+    STEP_BASE
+};
 
 struct compactor_job {
     struct job_order order;
@@ -44,6 +52,7 @@ struct compactor_job {
     uint64_t link_ordinal, later_seen;
 
     struct net_timer timer;
+    struct base_seek seek;
     struct session_call call;
     uint8_t body[32];
     struct link_call link;
@@ -111,38 +120,66 @@ static struct shard *job_shard(struct compactor_job *job)
 
 /* ---- where it begins ---- */
 
+/* Earlier records have expired. The last batch is always read, for its ordinal. */
+static void raise_first(struct pass_plan *plan, uint64_t offset, const uint64_t *ordinal)
+{
+    if (min_u64(offset, plan->cut - 1) > plan->first) {
+        plan->first = min_u64(offset, plan->cut - 1);
+        plan->has_first_ordinal = ordinal != NULL;
+        plan->first_ordinal = max_u64(plan->first_ordinal, ordinal != NULL ? *ordinal : 0);
+    }
+}
+
 static void on_first_resolved(struct session_call *call, const struct session_payload *payload,
                               const struct error *error, const char *hint)
 {
     (void)hint;
     struct compactor_job *job = CONTAINER_OF(call, struct compactor_job, call);
-    struct pass_plan *plan = &job->order.plan;
-    if (error == NULL) { /* the last batch is always read, for its ordinal */
-        const uint64_t offset = ((const Weir__Position *)payload->body)->offset;
-        plan->first = max_u64(plan->first, min_u64(offset, plan->cut - 1));
+    if (error == NULL) {
+        raise_first(&job->order.plan, ((const Weir__Position *)payload->body)->offset, NULL);
         job->step = STEP_ASK_LINKS;
     }
+    job_stepped(job, error != NULL ? error->status : STATUS_OK, error != NULL ? error->text : NULL);
+}
+
+static void find_in_log(struct compactor_job *job)
+{
+    Weir__Resolve message = WEIR__RESOLVE__INIT;
+    message.shard = job->order.shard;
+    message.type = WEIR__POSITION_TYPE__POSITION_TRIM_HORIZON;
+    job->call = api_own_read(job->api, on_first_resolved);
+    job->call.method = RPC_RESOLVE;
+    job->call.body = bytes_of(job->body, weir__resolve__pack(&message, job->body));
+    api_resolve(job->api, &job->call);
+}
+
+static void on_first_in_base(struct base_seek *seek, const struct error *error, const char *hint)
+{
+    (void)hint;
+    struct compactor_job *job = CONTAINER_OF(seek, struct compactor_job, seek);
+    if (error == NULL && seek->is_found) {
+        raise_first(&job->order.plan, seek->offset, &seek->ordinal);
+    }
+    job->step = error != NULL ? job->step : seek->is_found ? STEP_ASK_LINKS : STEP_FIND_IN_LOG;
     job_stepped(job, error != NULL ? error->status : STATUS_OK, error != NULL ? error->text : NULL);
 }
 
 static void find_first(struct compactor_job *job, struct shard *shard)
 {
     struct pass_plan *plan = &job->order.plan;
-    /* The search for a key also covers what readers no longer get. */
-    const bool is_search = plan->is_dry && plan->erasure != 0;
-    plan->first = min_u64(is_search ? shard_first_stored(shard) : shard_first(shard), plan->cut);
-    if (is_search) {
+    if (plan->is_dry && plan->erasure != 0) { /* it also searches what readers no longer get */
+        plan->first = min_u64(shard_first_stored(shard), plan->cut);
         job->step = STEP_ASK_LINKS;
         job_stepped(job, STATUS_OK, NULL);
         return;
     }
-    Weir__Resolve message = WEIR__RESOLVE__INIT;
-    message.shard = shard->id;
-    message.type = WEIR__POSITION_TYPE__POSITION_TRIM_HORIZON;
-    job->call = api_own_read(job->api, on_first_resolved);
-    job->call.method = RPC_RESOLVE;
-    job->call.body = bytes_of(job->body, weir__resolve__pack(&message, job->body));
-    api_resolve(job->api, &job->call);
+    const struct batch_floor floor = shard_deleted(shard);
+    plan->first = min_u64(shard_first(shard), plan->cut);
+    plan->first_ordinal = floor.ordinal;
+    plan->has_first_ordinal = floor.ordinal != 0 && floor.offset >= plan->first;
+    job->seek =
+        (struct base_seek){.goal.append_ms = shard_horizon_ms(shard), .done = on_first_in_base};
+    base_seek_start(job->api, shard->id, &job->seek);
 }
 
 /* ---- later links ---- */
@@ -382,6 +419,9 @@ static void take_step(struct net_timer *timer)
     switch (job->step) {
     case STEP_FIND_FIRST:
         find_first(job, shard);
+        break;
+    case STEP_FIND_IN_LOG:
+        find_in_log(job);
         break;
     case STEP_ASK_LINKS:
         ask_links(job);

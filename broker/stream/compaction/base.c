@@ -147,7 +147,8 @@ size_t base_find_chunk(const struct base_directory *directory, const struct base
     return index;
 }
 
-enum status base_chunk_seek(struct bytes chunk, const struct base_goal *goal, uint64_t *offset)
+enum status base_chunk_seek(struct bytes chunk, const struct base_goal *goal, uint64_t *offset,
+                            uint64_t *ordinal)
 {
     struct base_cursor cursor;
     struct bytes payload;
@@ -160,6 +161,7 @@ enum status base_chunk_seek(struct bytes chunk, const struct base_goal *goal, ui
             break;
         }
         *offset = run.end;
+        *ordinal = max_u64(*ordinal, run.ordinal_end);
     }
     return status == STATUS_MORE ? STATUS_OK : status;
 }

@@ -84,9 +84,9 @@ struct base_goal {
 /* The index of the chunk that has it; the count of chunks if none does. */
 size_t base_find_chunk(const struct base_directory *directory, const struct base_goal *goal);
 
-/* Moves *offset to the end of the last run of the chunk before the goal, if there is one. */
+/* Moves *offset and *ordinal to the end of the last run of the chunk before the goal, if there is one. */
 NODISCARD enum status base_chunk_seek(struct bytes chunk, const struct base_goal *goal,
-                                      uint64_t *offset);
+                                      uint64_t *offset, uint64_t *ordinal);
 
 /* What stands for offsets whose records are removed. */
 enum base_gaps { BASE_GAPS_OMITTED, BASE_GAPS_AS_GAP, BASE_GAPS_AS_LINEAGE };

@@ -70,7 +70,7 @@ struct pass *pass_new(const struct pass_plan *plan)
         return NULL;
     }
     pass->plan = *plan;
-    pass->first_ordinal = plan->old.first_ordinal;
+    pass->first_ordinal = max_u64(plan->old.first_ordinal, plan->first_ordinal);
     pass->summary = (struct base_summary){.first_ms = plan->summary.first_ms,
                                           .clean_end = plan->summary.clean_end,
                                           .clean_ordinal = plan->summary.clean_ordinal,
@@ -445,7 +445,8 @@ static void note_first(struct pass *pass, const struct batch_header *h)
     const struct pass_plan *plan = &pass->plan;
     if (!pass->has_begun &&
         (plan->old.cut == 0 || plan->first > plan->old.first || COMPACTION_MUTANT(FIRST_MOVES))) {
-        pass->first_ordinal = max_u64(pass->first_ordinal, batch_ordinal_begin(h));
+        pass->first_ordinal =
+            max_u64(pass->first_ordinal, plan->has_first_ordinal ? 0 : batch_ordinal_begin(h));
         pass->summary.first_ms = h->control_type != BATCH_LINEAGE ? h->append_ms : 1;
     }
     pass->has_begun = true;

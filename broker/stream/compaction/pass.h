@@ -38,8 +38,11 @@ struct pass_plan {
     struct batch_base old;       /* the base that counts; its `cut` is 0 if none does */
     struct base_summary summary; /* of that one, else zeros */
     uint64_t first, cut, cut_ms; /* it takes the records of these offsets; all arrived by then */
-    struct hash_range range;     /* the shard's */
-    bool is_dry;                 /* it only counts, and makes no chunks */
+    /* The ordinal at `first`, if removed records may follow there. Else the first batch tells it. */
+    bool has_first_ordinal;
+    uint64_t first_ordinal;
+    struct hash_range range; /* the shard's */
+    bool is_dry;             /* it only counts, and makes no chunks */
 
     /* Compaction. */
     bool compacts;
