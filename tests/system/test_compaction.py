@@ -236,6 +236,13 @@ def test_an_aggregate_keeps_the_tombstones_of_its_keys(archive, kafka):
     assert [record.value for record in topic.read() if record.key == b"k3"][-1] is None
 
 
+def test_a_full_segment_starts_a_pass(archive, kafka):
+    topic = Compacted(archive, kafka, f"segment.bytes={1 << 20}")
+    topic.write([(b"key-%d" % i, os.urandom(1000)) for i in range(500)] * 4)
+    wait_for("a pass", 60, lambda: len(topic.offsets()) < len(topic.history))
+    topic.check_table()
+
+
 def test_a_limit_by_size_counts_no_copy(archive, kafka):
     """The table fits into retention.bytes, but not twice."""
     topic = Compacted(archive, kafka, "cleanup.policy=compact,delete", f"retention.bytes={4 << 20}", SOON)

@@ -28,7 +28,6 @@ struct pass {
     uint64_t offset;
     struct pass_counts counts;
     struct base_summary summary;
-    struct batch_base found;
     uint64_t first_ordinal;
     bool has_begun;                 /* PASS_COPY has seen a batch */
     bool may_hide_value;            /* a record stays that a later tombstone must go on hiding */
@@ -461,8 +460,6 @@ NODISCARD static enum status take_batch(struct pass *pass, const struct batch_he
         /* C6: this pass would lack its records, and have its chunks trimmed. */
         const struct batch_base found = batch_base_of(h);
         if (found.directory > pass->plan.old.directory && found.cut >= pass->plan.first) {
-            pass->found = found;
-            pass->found.next_cut = pass->found.next_cut_s = 0;
             return STATUS_STALE;
         }
     }
@@ -537,11 +534,6 @@ enum status pass_take_later(struct pass *pass, const struct bytes *pieces, uint3
     }
     *ordinal = status == STATUS_BUSY ? ordinal_end : *ordinal;
     return status == STATUS_MORE || status == STATUS_BUSY ? STATUS_OK : status;
-}
-
-struct batch_base pass_found_base(const struct pass *pass)
-{
-    return pass->found;
 }
 
 void pass_set_filter(struct pass *pass, struct pass_filter filter)

@@ -74,7 +74,7 @@ uint64_t pass_offset(const struct pass *pass);
 /* Takes whole, checked and decrypted batches, as Kafka's readers get them from pass_offset() up to
  * `next_offset`. After an error the pass can only be freed.
  *
- * STALE      they have a BASE that the plan does not know: see pass_found_base()
+ * STALE      they have a BASE that the plan does not know
  * TOO_LARGE  a record or the base is beyond the limits of base.h
  * CORRUPT, UNSUPPORTED, NO_MEMORY */
 NODISCARD enum status pass_take(struct pass *pass, const struct bytes *pieces, uint32_t piece_count,
@@ -87,9 +87,6 @@ NODISCARD enum status pass_take_later(struct pass *pass, const struct bytes *pie
                                       uint32_t piece_count, struct hash_range range,
                                       uint64_t ordinal_end, uint64_t *ordinal);
 void pass_end_later(struct pass *pass);
-
-/* After STALE: that BASE. Appended again, it makes its records readable again. */
-struct batch_base pass_found_base(const struct pass *pass);
 
 /* Replaces the plan's by an equal one. */
 void pass_set_filter(struct pass *pass, struct pass_filter filter);

@@ -111,6 +111,18 @@ static void publish(struct world *w)
     check_new_base(w);
 }
 
+/* The newest base that a pass has read, up to `end`. */
+static struct batch_base adopted(const struct world *w, uint64_t end)
+{
+    struct batch_base base = {0};
+    for (; end > w->log.start; end -= end > 0) {
+        const struct batch_base found = log_base(w, (struct extent){w->log.start, end}, &end);
+        base = found.directory > base.directory ? found : base;
+    }
+    base.next_cut = base.next_cut_s = 0;
+    return base;
+}
+
 static void step_pass(struct world *w)
 {
     struct pass_chunk chunk;
@@ -133,7 +145,7 @@ static void step_pass(struct world *w)
     buf_release(&batches);
     expect(w, status == STATUS_OK || status == STATUS_STALE, "a pass fails");
     if (status == STATUS_STALE) {
-        log_append_base(w, pass_found_base(w->pass));
+        log_append_base(w, adopted(w, offset));
         end_pass(w);
     }
 }
