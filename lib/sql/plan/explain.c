@@ -41,7 +41,8 @@ void plan_explain(const struct plan *plan, struct buf *out)
     const char *pump = "";
     for (size_t i = 0; i < plan->operator_count; i++) {
         const struct op *op = plan->operators[i];
-        if (strcmp(op->kind->name, "stream") == 0) {
+        bool is_of_input = op->line == 0 && op->pump[0] == '\0'; /* no query asked for it */
+        if (is_of_input || strcmp(op->kind->name, "stream") == 0) {
             continue;
         }
         if (op->pump != pump) {
