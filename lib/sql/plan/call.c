@@ -539,6 +539,13 @@ static bool is_known(const struct node *node)
     return function_find(node->name, NULL) || typed_function_find(node);
 }
 
+static struct expression *bind_logic(struct call *call)
+{
+    const struct node *node = call->node;
+    call->count = node->arguments.count;
+    return logic(call, is_call(node, "AND") ? run_and : is_call(node, "OR") ? run_or : run_not);
+}
+
 struct expression *bind_call(struct binder *binder, const struct node *node)
 {
     struct call call = {.binder = binder, .node = node, .arena = &binder->planner->plan->arena};
@@ -576,10 +583,7 @@ struct expression *bind_call(struct binder *binder, const struct node *node)
         return choice(&call, is_call(node, "CASE") ? run_case : run_coalesce);
     }
     if (is_call(node, "AND") || is_call(node, "OR") || is_call(node, "NOT")) {
-        call.count = node->arguments.count;
-        return logic(&call, is_call(node, "AND")  ? run_and
-                            : is_call(node, "OR") ? run_or
-                                                  : run_not);
+        return bind_logic(&call);
     }
     if (!bind_arguments(&call, 0) || !call_use_times_as_numbers(&call)) {
         return NULL;
