@@ -60,10 +60,9 @@ static bool bind_arguments(struct call *call, size_t from)
     struct binder inner = *call->binder;
     inner.caller = call->node;
     for (; from < nodes->count; from++) {
-        const struct node *argument = nodes->list[from];
+        const struct node *it = nodes->list[from];
         bool is_array = from == 0 && is_call(call->node, "[]");
-        call->arguments[from] =
-            bind_node(&inner, is_array ? prefer_typed_array(&inner, argument) : argument);
+        call->arguments[from] = bind_node(&inner, is_array ? prefer_typed_array(&inner, it) : it);
         if (!call->arguments[from]) {
             return false;
         }
@@ -539,9 +538,8 @@ static bool is_known(const struct node *node)
     return function_find(node->name, NULL) || typed_function_find(node);
 }
 
-static struct expression *bind_logic(struct call *call)
+static struct expression *bind_logic(struct call *call, const struct node *node)
 {
-    const struct node *node = call->node;
     call->count = node->arguments.count;
     return logic(call, is_call(node, "AND") ? run_and : is_call(node, "OR") ? run_or : run_not);
 }
@@ -583,7 +581,7 @@ struct expression *bind_call(struct binder *binder, const struct node *node)
         return choice(&call, is_call(node, "CASE") ? run_case : run_coalesce);
     }
     if (is_call(node, "AND") || is_call(node, "OR") || is_call(node, "NOT")) {
-        return bind_logic(&call);
+        return bind_logic(&call, node);
     }
     if (!bind_arguments(&call, 0) || !call_use_times_as_numbers(&call)) {
         return NULL;
