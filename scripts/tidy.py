@@ -143,7 +143,7 @@ LAYERS = {
     "lib/function": "lib/delivery/event lib/objects",
     "apps/status": "lib/archive lib/kafka_topic lib/risk client/admin lib/delivery/spec lib/flow proto/schema",
     "apps/worker": "client/admin lib/flow proto/schema client/handle lib/aws lib/delivery/spec lib/process",
-    "apps/rejected": "client/admin client/handle lib/flow proto/schema",
+    "apps/rejected": "client/admin client/handle lib/flow proto/schema proto/wire",
     "apps/registry": "client/admin lib/delivery/spec lib/record lib/serde proto/schema",
     "apps/topics/enqueue": "client/cluster proto/schema",
     "apps/topics/server": "apps/worker lib/access lib/objects client/consumer client/handle client/producer client/reader lib/delivery/spec lib/flow "
@@ -213,7 +213,7 @@ PUBLIC = ("lib/serde/framed.h", "lib/serde/resolve.h", "lib/serde/value.h", "lib
           "broker/stream/shard/archive.h", "broker/stream/shard/payload_cache.h", "controller/raft/backup.h", "lib/sql/plan/partition.h",
           "broker/queue/core/salvage.h", "lib/flow/tracker.h", "lib/flow/counts.h", "lib/flow/flaws.h",
           "lib/flow/extents.h", "lib/flow/totals.h", "apps/worker/counts.h",
-          "controller/state/db/rejected.h", "controller/state/command/rejected.h",
+          "controller/state/db/erasures.h", "controller/state/db/rejected.h", "controller/state/command/rejected.h",
           "controller/state/db/flows.h", "lib/sql/record/nested.h", "lib/sql/record/stated.h", "lib/record/file/objects.h",
           "lib/sql/record/discover.h", "broker/stream/shard/due.h",
           "lib/usage/owner.h", "lib/usage/prices.h", "lib/record/file/text.h", "broker/stream/history/meter.h", "controller/state/db/usage.h",

@@ -14,6 +14,7 @@
 #include "base/minmax.h"
 #include "client/handle/handle.h"
 #include "lib/flow/extents.h"
+#include "proto/wire/erased_keys.h"
 
 enum {
     PIECE_BYTES = 4 << 20, /* a source's largest record would not fit beside its reason */
@@ -73,12 +74,16 @@ static void note_offset(const struct weir_ack *ack, void *context)
     *(uint64_t *)context = ack->position.offset;
 }
 
-/* *out_id is set by the next flush. */
-static enum weir_status put_data(struct keeping *k, struct bytes data, uint64_t *out_id,
-                                 struct weir_error *error)
+/* By its key an erasure finds the record and its pieces. *out_id is set by the next flush. */
+static enum weir_status put_data(struct keeping *k, const Weir__RejectedRecord *of,
+                                 struct bytes data, uint64_t *out_id, struct weir_error *error)
 {
+    char label[ERASED_LABEL_BYTES];
+    const ProtobufCBinaryData key =
+        of->details != NULL && of->details->has_key ? of->details->key : of->partition_key;
+    erased_key_label(bytes_of(key.data, key.len), label);
     struct weir_record record = {
-        .key = "r", .key_size = 1, .data = data.data, .data_size = data.size};
+        .key = label, .key_size = sizeof(label) - 1, .data = data.data, .data_size = data.size};
     record.context = out_id;
     enum weir_status status = weir_put(k->producer, &record, note_offset);
     return status == WEIR_OK ? status
@@ -98,7 +103,7 @@ static enum weir_status put_pieces(struct keeping *k, Weir__RejectedRecord *reco
         k->arena.failed ? handle_error(error, STATUS_NO_MEMORY, "out of memory") : WEIR_OK;
     for (size_t i = 0; status == WEIR_OK && i < record->n_pieces; i++) {
         size_t at = i * PIECE_BYTES;
-        status = put_data(k, bytes_of(data.data + at, min_u64(PIECE_BYTES, data.size - at)),
+        status = put_data(k, record, bytes_of(data.data + at, min_u64(PIECE_BYTES, data.size - at)),
                           &record->pieces[i], error);
     }
     return status != WEIR_OK ? status
@@ -125,7 +130,8 @@ static enum weir_status put_record(struct keeping *k, size_t index, struct buf *
     if (buf_reserve(packed, weir__rejected_record__get_packed_size(&record)) != STATUS_OK) {
         return handle_error(error, STATUS_NO_MEMORY, "out of memory");
     }
-    return put_data(k, bytes_of(packed->data, weir__rejected_record__pack(&record, packed->data)),
+    return put_data(k, &record,
+                    bytes_of(packed->data, weir__rejected_record__pack(&record, packed->data)),
                     &kept->id, error);
 }
 

@@ -93,6 +93,23 @@ static void judge_uncompacted(struct judge *judge, const char *metrics)
 }
 
 /* The samples are those of shards. */
+static void judge_late_erasures(struct judge *judge, const char *metrics)
+{
+    const char *metric = "weir_erasure_waiting_seconds", *again = metrics;
+    char stream[PROM_LABEL_BYTES], cause[PROM_LABEL_BYTES], late[DURATION_BYTES];
+    double seconds = 0;
+    while (prom_next(&metrics, metric, "stream", stream, &seconds) &&
+           prom_next(&again, metric, "cause", cause, &seconds)) {
+        judge_duration((uint64_t)(seconds * 1000), late);
+        if (!judge_has(judge, CODE(erasure_waiting), stream)) {
+            judge_add(judge,
+                      ABOUT(CODE(erasure_waiting), "stream", stream, "weirctl stream erasures "),
+                      WARNING, "remove the cause, and it continues by itself",
+                      "an erasure of stream %s has waited for %s: %s", stream, late, cause);
+        }
+    }
+}
+
 static void judge_late_compaction(struct judge *judge, const char *metrics, bool is_overdue)
 {
     const char *metric =
@@ -269,6 +286,7 @@ void judge_resources(struct judge *judge, const char *name, const char *metrics)
         judge_uncompacted(judge, metrics);
         judge_late_compaction(judge, metrics, true);
         judge_late_compaction(judge, metrics, false);
+        judge_late_erasures(judge, metrics);
         judge_tombstones(judge, metrics);
         judge_unbounded(judge, metrics);
         judge_teams(judge, metrics);

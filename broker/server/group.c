@@ -162,6 +162,7 @@ void group_housekeep(struct group *g)
                                   health_retention_ms(&g->health));
         g->retention_ms = soon ? 0 : (now(g) / RETENTION_EVERY_MS + 1) * RETENTION_EVERY_MS;
     }
+    erasures_run(&g->erasures, group_controller(g), now(g));
     compactor_run(g->compactor, group_controller(g));
     loads_run(&g->loads, now(g));
     faults_run(&g->faults, now(g));
@@ -284,6 +285,12 @@ static enum status authorize_batches(void *context, const struct session_call *c
                          error);
 }
 
+static uint64_t erasure_of_shard(void *context, uint64_t shard, struct pass_filter *out)
+{
+    struct group *g = context;
+    return erasures_find(&g->erasures, shard, out);
+}
+
 static bool is_clock_confirmed(void *context, const struct shard *shard)
 {
     const struct group *g = context;
@@ -383,8 +390,11 @@ static bool open_parts(struct group *g)
         .third_copy_ms = (uint32_t)config->third_copy_wait_ms,
     };
     g->api = api_new(&api);
-    g->compactor = compactor_new(&(struct compactor_options){
-        .api = g->api, .is_clock_confirmed = is_clock_confirmed, .context = g});
+    g->compactor =
+        compactor_new(&(struct compactor_options){.api = g->api,
+                                                  .is_clock_confirmed = is_clock_confirmed,
+                                                  .erasure = erasure_of_shard,
+                                                  .context = g});
     const struct scrub_options scrub = {.loop = l->net,
                                         .shards = g->shards,
                                         .route = l->view.route,
@@ -432,6 +442,14 @@ static void connect_parts(struct group *g)
         (struct loads){.api = g->api, .shards = g->shards, .orders = &g->orders, .boot = s->boot};
     g->faults = (struct faults){
         .peers = g->peers, .mend = &g->mend, .orders = &g->orders, .is_first = g->index == 0};
+    g->erasures = (struct group_erasures){.path = g->path,
+                                          .group = g->index,
+                                          .group_count = s->group_count,
+                                          .store = g->store,
+                                          .shards = g->shards,
+                                          .route = route,
+                                          .compactor = g->compactor,
+                                          .ledgers = &g->ledgers};
     g->quarantine = (struct quarantine){
         .broker = s->config->id,
         .data_dir = g->path,
@@ -496,6 +514,7 @@ void group_free(struct group *g)
 {
     shards_free(g->shards);
     compactor_free(g->compactor);
+    erasures_release(&g->erasures);
     api_free(g->api);
     tips_free(g->tips);
     mend_free(&g->mend);

@@ -23,6 +23,7 @@
 #include "broker/server/counts.h"
 #include "broker/server/doubts.h"
 #include "broker/server/entrances.h"
+#include "broker/server/erasures.h"
 #include "broker/server/faults.h"
 #include "broker/server/health.h"
 #include "broker/server/judge.h"
@@ -62,6 +63,7 @@ struct group {
     struct peers *peers;
     struct tips *tips;
     struct compactor *compactor;
+    struct group_erasures erasures;
     struct orders orders;
     struct mend mend;
     struct api *api;

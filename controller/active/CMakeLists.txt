@@ -23,6 +23,7 @@ weir_library(controller_active
             streams/expiry.c streams/resumes.c streams/scaling.c streams/seals.c streams/settle.c
             health/flows.c health/flows_archive.c health/flows_counts.c health/flows_definitions.c health/flows_keys.c health/flows_losses.c
             health/flows_queues.c health/flows_readers.c health/flows_topics.c health/compaction.c health/rejected.c health/sizes_warnings.c
+            health/erasure_calls.c health/erasure_stages.c
             upgrade/archive_breaks.c upgrade/breaks.c upgrade/rights_breaks.c upgrade/versions.c
     LINK lib_kafka_topic oidc_fetch identity lib_team risk flow delivery_spec archive archive_recovery_key controller_context controller_core_balance controller_core_election controller_core controller_core_coordinator controller_core_lag controller_core_lease controller_core_moves
          controller_state controller_core_scaling controller_core_site controller_state_secret iam_rights usage dynamodb proto_wire proto_net proto_route proto_schema base)

@@ -11,6 +11,7 @@
 #include "proto/schema/balance.pb-c.h"
 #include "proto/schema/compaction.pb-c.h"
 #include "proto/schema/definition.pb-c.h"
+#include "proto/schema/erasure.pb-c.h"
 #include "proto/schema/escrow.pb-c.h"
 #include "proto/schema/flow.pb-c.h"
 #include "proto/schema/history.pb-c.h"

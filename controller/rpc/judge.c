@@ -209,6 +209,18 @@ static bool judge_rejected(struct judgment *j, const Weir__RejectedControl *in)
                       "It retries or dismisses rejected records");
 }
 
+/* Who may erase may also see how far that is, and the audit log does not take a look for an erasure. */
+static bool judge_erase(struct judgment *j, const Weir__Erase *in)
+{
+    const struct access_resource stream = rights_stream(j->c, in->stream);
+    if (in->action != WEIR__ERASE__ACTION__LIST) {
+        return judge_rule(j, ACCESS_weir_EraseRecords, stream);
+    }
+    return j->task == JUDGE_DECIDES && access_probe(&j->caller, ACCESS_weir_EraseRecords, &stream)
+               ? judge_no_more(j, ACCESS_OWN)
+               : judge_rule(j, ACCESS_kinesis_DescribeStreamSummary, stream);
+}
+
 static bool judge_request(struct judgment *j, const void *in)
 {
     switch ((unsigned)j->call->method) {
@@ -246,6 +258,8 @@ static bool judge_request(struct judgment *j, const void *in)
         return judge_queue_control(j, in);
     case RPC_TOPIC_CONTROL:
         return judge_topic_control(j, in);
+    case RPC_ERASE:
+        return judge_erase(j, in);
     case RPC_REJECTED_CONTROL:
         return judge_rejected(j, in);
     case RPC_USAGE:

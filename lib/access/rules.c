@@ -135,6 +135,7 @@ enum iam_scope need_policy_scope(const struct need *need)
     if (strcmp(need->action, "kinesis:DeleteStream") == 0 ||
         strcmp(need->action, "kinesis:DeleteQueue") == 0 ||
         strcmp(need->action, "kinesis:DecreaseStreamRetentionPeriod") == 0 ||
+        strcmp(need->action, "weir:EraseRecords") == 0 ||
         strcmp(need->action, "kinesis:StopStreamEncryption") == 0) {
         return IAM_DENIALS; /* they remove records or their encryption */
     }

@@ -46,8 +46,8 @@ static bool is_new(const char *service, const char *action)
            (strstr(action, "InstanceProfile") != NULL && strstr(action, "ForRole") == NULL) ||
            strcmp(action, "PutKeyPolicy") == 0 || strcmp(action, "ListKeyPolicies") == 0 ||
            strcmp(action, "ListGrants") == 0 || strcmp(action, "ShareTarget") == 0 ||
-           strstr(action, "LeastPrivilege") != NULL || strstr(action, "OpenIDConnect") != NULL ||
-           strstr(action, "WebIdentity") != NULL;
+           strcmp(action, "EraseRecords") == 0 || strstr(action, "LeastPrivilege") != NULL ||
+           strstr(action, "OpenIDConnect") != NULL || strstr(action, "WebIdentity") != NULL;
 }
 
 int actions_about(const struct template *pattern)

@@ -1,4 +1,5 @@
 #include <stdio.h>
+#include <strings.h>
 
 #include "base/check.h"
 #include "lib/iam/internal.h"
@@ -169,12 +170,37 @@ enum naming statement_may_name(const struct statement *statement, const struct i
     return caller->kind == IAM_ASSUMED && names_a_session(statement, caller) ? NAMED_CALLER : how;
 }
 
+static bool has_only_star(const struct patterns *patterns)
+{
+    bool has_star = false;
+    for (uint32_t i = 0; i < patterns->count; i++) {
+        has_star |=
+            patterns->patterns[i].count == 1 && patterns->patterns[i].tokens[0] == TOKEN_ANY;
+    }
+    return has_star && !patterns->is_negated;
+}
+
+/* Policies were written for streams that nobody could change. So only an administrator's statement, of
+ * "*" on "*", allows an erasure without naming it: "weir:*" and NotAction do not. */
+static bool covers_action(struct judge *judge, const struct statement *statement)
+{
+    static const char guarded[] = "weir:eraserecords";
+    const struct patterns *actions = &statement->actions;
+    const struct bytes asked = judge->action.text;
+    if (statement->denies || asked.size != strlen(guarded) ||
+        strncasecmp((const char *)asked.data, guarded, asked.size) != 0) {
+        return among(judge, actions, &judge->action, (struct bytes){0}, statement->denies);
+    }
+    return (has_only_star(actions) && has_only_star(&statement->resources)) ||
+           (!actions->is_negated &&
+            among(judge, actions, &judge->action, bytes_of_string("eraserecords"), false));
+}
+
 /* NAMED_NOT: the statement does not apply. */
 static enum naming applies(struct judge *judge, const struct statement *statement)
 {
     enum naming how = NAMED_CALLER;
-    if (!statement->is_ours ||
-        !among(judge, &statement->actions, &judge->action, (struct bytes){0}, statement->denies)) {
+    if (!statement->is_ours || !covers_action(judge, statement)) {
         return NAMED_NOT;
     }
     if (statement->has_principal) {

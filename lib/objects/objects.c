@@ -58,6 +58,13 @@ static enum status ready_for_objects(struct objects *objects, const struct targe
                            url_shown(target->url).text);
 }
 
+bool objects_got_version(const struct objects *objects)
+{
+    struct curl_header *header = NULL;
+    return objects->http.curl != NULL && curl_easy_header(objects->http.curl, "x-amz-version-id", 0,
+                                                          CURLH_HEADER, -1, &header) == CURLHE_OK;
+}
+
 void objects_wait_if_throttled(struct objects *objects, bool waits)
 {
     objects->waits_if_throttled = waits;

@@ -73,6 +73,9 @@ enum objects_failure {
     OBJECTS_UNKNOWN,
 };
 enum objects_failure objects_last_failure(const struct objects *objects);
+/* After a request to an object store: whether its response has named a version, as those of a bucket do
+ * that has or has had versioning, or Object Lock. */
+bool objects_got_version(const struct objects *objects);
 /* True: the target says that it has no object of this name. False: it has one, or does not say. */
 bool objects_lacks(struct objects *objects, const struct target *target,
                    const struct object *object);

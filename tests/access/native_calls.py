@@ -40,6 +40,7 @@ def streams():
     yield change("kinesis_UpdateStreamMode stream", "weirctl stream kafka {stream} off", "PUT /streams/{stream}/kafka state=off",
                  given=topic, is_released=False)
     yield change("kinesis_DecreaseStreamRetentionPeriod stream", "weirctl stream trim {stream} all", given=topic, changes=None, is_released=False)
+    yield change("weir_EraseRecords stream", "weirctl stream erase {stream} --keys -", changes=None, is_released=False)
     for rule, setting in (("IncreaseStreamRetentionPeriod", "retention.ms=-1"), ("DecreaseStreamRetentionPeriod", "retention.bytes=5000000"),
                           ("UpdateMaxRecordSize", "max.message.bytes=5000"), ("UpdateStreamMode", "segment.ms=5000")):
         yield change(f"kinesis_{rule} stream", f"{topic} --set {setting}", given=topic, lookups="kinesis:ListShards", is_released=False)

@@ -32,7 +32,7 @@ SENDERS = {
     "KEY_CONTROL": "weirctl key", "RIGHTS_CONTROL": "weirctl iam", "DEFINITION_CONTROL": "weirctl delivery", "TOPIC_CONTROL": "weirctl topic",
     "QUEUE_CONTROL": "weir queue create", "QUEUE_SEND": "weir queue send", "QUEUE_RECEIVE": "weir queue receive", "QUEUE_LOOK": "weir queue peek",
     "QUEUE_ORDER": "weir queue purge", "SNS_CALL": "weir topic create", "USAGE": "weirctl usage",
-    "REJECTED_CONTROL": "weir rejected",
+    "REJECTED_CONTROL": "weir rejected", "ERASE": "weirctl stream erase",
 }
 
 

@@ -24,6 +24,7 @@ struct archive_view {
     uint32_t next_key;     /* ditto: the first data key that it does not have; 0: not known */
     uint64_t encrypted_ms; /* ditto: since when its current key encrypts; 0: none does */
     uint64_t flush_ms;     /* a state waits for the records from before this time; 0: none does */
+    uint64_t erased_ms;    /* packs from before this time may have erased records; 0: none does */
     uint32_t generation;   /* that this worker has claimed for a whole restore, or 0 (A31) */
     bool has_siblings;     /* the store has lines that are neither this cluster's nor old ones */
     bool defers_repair;    /* archive_advance() leaves damage to a later job */
@@ -233,3 +234,19 @@ void archive_report(struct archive_job *job, struct archive_range range);
 
 /* Uploads it, reads it back, and compares. */
 NODISCARD enum status archive_put(struct archive_job *job, const char *name, struct bytes body);
+
+/* ---- erasures (docs/internals/erasure.md): without a row ---- */
+
+/* Borrowed. */
+struct archive_erased {
+    const uint32_t *streams;
+    size_t stream_count;
+    /* No object may have a batch of the shard below this offset; 0: it is none of theirs. */
+    uint64_t (*below)(const void *context, uint64_t shard);
+    const void *context;
+    uint64_t time_ms; /* from then on no worker reads such a batch */
+};
+
+/* OK: no piece and no pack of any line has one. EXISTS: job->error names one that may. */
+NODISCARD enum status archive_find_remains(struct archive_job *job,
+                                           const struct archive_erased *erased);

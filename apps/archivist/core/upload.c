@@ -73,7 +73,8 @@ static bool piece_is_awaited(const struct archive_job *job, const struct archive
            job->row.tip.end;
 }
 
-/* Shards are looked at four times within `lag`. */
+/* Shards are looked at four times within `lag`. A pack with erased records goes only when its other
+ * shards have their pieces too. */
 static bool piece_is_due(const struct archive_job *job, const struct archive_log *log)
 {
     const struct archive_view *view = &job->view;
@@ -81,6 +82,7 @@ static bool piece_is_due(const struct archive_job *job, const struct archive_log
     uint64_t age_ms = pending_ms != 0 && view->now_ms > pending_ms ? view->now_ms - pending_ms : 0;
     return log->pending_bytes >= archive_piece_room(false) || log->seal_end != 0 ||
            log->generation > job->row.tip.generation || piece_is_awaited(job, log) ||
+           (pending_ms != 0 && pending_ms < view->erased_ms) ||
            (log->deleted_end > job->row.tip.end && age_ms >= view->lag_ms * 3 / 4) ||
            (log->pending_bytes >= ARCHIVE_PIECE_BYTES_MIN &&
             (age_ms >= view->lag_ms * 3 / 4 || job->tenure->safe_ms < view->flush_ms)) ||

@@ -297,6 +297,27 @@ static enum status try_write(struct lane *lane, struct error *error)
     return status;
 }
 
+enum status presence_find_versions(struct lane *lane, bool *out, struct error *error)
+{
+    char key[STORE_KEY_BYTES];
+    struct object object = store_object(lane, "probe-versions", key);
+    const struct target *target = &lane->location.target;
+    *out = false;
+    if (!target_traits(target)->has_buckets) {
+        return STATUS_OK;
+    }
+    object.body = bytes_of_string(MARKER_TEXT);
+    atomic_fetch_add(&lane->worker->requests[STORE_PUT], 1);
+    enum status status = objects_put(lane->objects, target, &object, error);
+    if (status == STATUS_OK) {
+        *out = objects_got_version(lane->objects);
+        atomic_fetch_add(&lane->worker->requests[STORE_DELETE], 1);
+        status = objects_delete(lane->objects, target, &object, error);
+        *out = *out || (status == STATUS_OK && objects_got_version(lane->objects));
+    }
+    return status;
+}
+
 enum status presence_probe(void *context, const char *resource, struct error *error)
 {
     struct worker *worker = context;

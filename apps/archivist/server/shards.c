@@ -384,8 +384,9 @@ static bool sweep_cluster(struct lane *lane)
 
 void shards_sweep(struct lane *lane)
 {
+    enum { ERASURES_LOOK_MS_MAX = 10 * 60 * 1000 };
     struct worker *worker = lane->worker;
-    uint64_t looked_ms = 0, cluster_swept_ms = 0;
+    uint64_t looked_ms = 0, cluster_swept_ms = 0, erasures_due_ms = 0;
     worker_lock(worker);
     for (; !worker_is_stopping(worker); worker_wait(worker)) {
         const struct archive_view view = worker->view;
@@ -404,6 +405,13 @@ void shards_sweep(struct lane *lane)
              now_ms >= cluster_swept_ms + min_u64(view.keep_ms / 4, CLUSTER_SWEEP_MS_MAX)) &&
             sweep_cluster(lane)) {
             cluster_swept_ms = now_ms;
+        }
+        struct archive_job job;
+        if (now_ms >= erasures_due_ms && lane_begin(lane, NULL, &job)) {
+            erasures_due_ms = now_ms + min_u64(view.keep_ms / 8, ERASURES_LOOK_MS_MAX);
+            worker_unlock(worker);
+            erasures_look(lane, &job);
+            worker_lock(worker);
         }
         size_t count = 0;
         AUTO(free_pointer) uint64_t *shards = slots_own(worker, &count);

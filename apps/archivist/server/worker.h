@@ -305,6 +305,13 @@ void store_retry_deletion(struct lane *lane);
 /* The result points to `key`. */
 struct object store_object(const struct lane *lane, const char *name, char key[STORE_KEY_BYTES]);
 
+/* ---- erasures.c: without the lock ---- */
+
+/* Sets view.erased_ms. The worker that owns the cluster also looks into the store, with its `job`. */
+void erasures_look(struct lane *lane, struct archive_job *job);
+/* presence.c: writes and deletes an object, to see whether the bucket keeps what is deleted. */
+NODISCARD enum status presence_find_versions(struct lane *lane, bool *out, struct error *error);
+
 /* ---- encryption.c: without the lock, but for the first ---- */
 
 /* Wipes the keys in the reply. */

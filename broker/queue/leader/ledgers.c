@@ -207,6 +207,11 @@ void ledgers_turn(struct ledgers *set)
     cache_evict(&set->cache, set->options.cache_bytes, ledgers_now_ms(set), CACHE_IDLE_MS);
 }
 
+void ledgers_forget_records(struct ledgers *set)
+{
+    cache_evict(&set->cache, 0, ledgers_now_ms(set), CACHE_IDLE_MS);
+}
+
 void ledgers_resume(struct ledgers *set)
 {
     if (!set->is_blocked) {

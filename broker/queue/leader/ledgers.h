@@ -67,6 +67,8 @@ bool ledgers_called(struct ledgers *set, struct session_call *call);
 void ledgers_turn(struct ledgers *set);
 /* The journal may have room again: appends what has waited for it. */
 void ledgers_resume(struct ledgers *set);
+/* Empties the cache of records, some of which may have been erased. Not from within a hook. */
+void ledgers_forget_records(struct ledgers *set);
 void ledgers_on_route_changed(struct ledgers *set);
 
 void ledgers_write_metrics(struct ledgers *set, struct metrics *m);

@@ -210,6 +210,9 @@ struct store_wiped {
 };
 struct store_wiped store_wiped(const struct store *store);
 
+/* Where its first segment begins, which may be below the log start. */
+uint64_t shard_log_stored_from(const struct shard_log *log);
+
 uint64_t shard_log_id(const struct shard_log *log);
 uint32_t shard_log_disk_gen(const struct shard_log *log);
 

@@ -155,3 +155,8 @@ struct store_wiped store_wiped(const struct store *store)
 {
     return store->wipe.done;
 }
+
+uint64_t shard_log_stored_from(const struct shard_log *log)
+{
+    return log->segment_count > 0 ? log->segment[0]->base : log->log_start;
+}

@@ -51,6 +51,7 @@
     X(app_control, APP_CONTROL)               \
     X(definition, DEFINITION)                 \
     X(rejected, REJECTED)                     \
+    X(erasure, ERASURE)                       \
     X(flows, FLOWS)                           \
     X(usage, USAGE)                           \
     X(kafka_groups, KAFKA_GROUPS)             \

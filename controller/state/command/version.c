@@ -20,6 +20,8 @@ static const struct since {
     uint32_t field, version;
 } fields_since[] = {
     {&weir__command__descriptor, WEIR__COMMAND__KIND_REJECTED, 9},
+    {&weir__command__descriptor, WEIR__COMMAND__KIND_ERASURE, 9},
+    {&weir__cluster_settings__descriptor, 4200 /* is_erasing */, 9},
     {&weir__stream_attributes__descriptor, 2400 /* rejected_of_stream */, 9},
     {&weir__stream_attributes__descriptor, 2401 /* rejected_of_queue */, 9},
     {&weir__cmd_queue__descriptor, 3250 /* undo */, 9},

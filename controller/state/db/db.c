@@ -321,6 +321,7 @@ enum status db_upgrade(struct db *db, struct error *error)
                                  db_schema_archive,
                                  db_schema_flows,
                                  db_schema_rejected,
+                                 db_schema_erasures,
                                  db_schema_usage,
                                  db_schema_mentions,
                                  db_schema_kafka_groups,

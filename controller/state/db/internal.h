@@ -37,6 +37,7 @@ extern const char *const db_schema_balance;
 extern const char *const db_schema_definitions;
 extern const char *const db_schema_flows;
 extern const char *const db_schema_rejected;
+extern const char *const db_schema_erasures;
 extern const char *const db_schema_usage;
 extern const char *const db_schema_kafka_groups;
 extern const char *const db_schema_tables;
