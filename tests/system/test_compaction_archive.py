@@ -7,6 +7,7 @@ from archived import Archive, Records, archived
 from harness.kafka_clients import Kafka
 from harness.two_sites import two_sites
 from kafka_topic import Topic, lines
+from test_erasure import People
 
 SETTINGS = ("limit-operations=off",)
 BROKERS = "broker-1", "broker-2", "broker-3"
@@ -164,3 +165,42 @@ def test_the_other_site_has_the_table(bin_dir, way):
         sites.wait(sites.b, "it serves", lambda: sites.b.run("weir", "get", table.name, "--count", "1").stdout)
         table.reconnect(Archive(sites.b, None, None), kafka.enter_context(Kafka.of(sites.b, kafka.key)))
         table.wait_compacted()
+
+
+def test_erased_records_of_closed_shards_reach_no_drill_and_no_takeover(bin_dir):
+    with two_sites(bin_dir, settings=SETTINGS) as sites:
+        people = People(sites.a)
+        people.put()
+        sites.ctl(sites.a, f"stream reshard {people.name} 1")
+        people.put()
+        rest = people.without(people.read(), "ann")
+        people.erase("ann", wait="unreadable")
+        sites.ctl(sites.b, "site drill")
+        people.cluster = sites.b
+        assert people.read() == rest
+        sites.cut_power(sites.a)
+        sites.ctl(sites.b, "site takeover --accept-loss")
+
+        def read():  # the open shard has a LINEAGE now
+            return sorted(sites.b.run("weir", "get", people.name, "--json", check=False).stdout.splitlines())
+        assert read() == rest
+        assert people.erase("bob", wait="unreadable")["records"] == 40  # from chunks that only the archive has
+        assert read() == people.without(rest, "bob")
+
+
+def test_an_erasure_of_a_closed_shard_waits_for_the_store(bin_dir):
+    with archived(bin_dir, covers_all=True, settings=SETTINGS) as archive:
+        people = People(archive.cluster)
+        people.put()
+        archive.cluster.run("weirctl", "stream", "reshard", people.name, "1")
+        wait_safe(archive)
+        rest = people.without(people.read(), "ann")
+        with archive.away():
+            people.erase("ann")
+            assert people.waits_for("the archive")["status"] == "running"
+            assert people.read() == rest
+        people.wait("unreadable")
+        lose(archive.cluster)()
+        fetch_state(archive)
+        restore(archive)
+        assert sorted(archive.cluster.run("weir", "get", people.name, "--json", check=False).stdout.splitlines()) == rest
