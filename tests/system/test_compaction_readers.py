@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import kafka_programs
 import maven
 import pytest
-from kafka_topic import Topic
+from kafka_topic import COPY, Topic
 from old_programs import programs_of
 from test_kafka_connect import JSON, Connect
 
@@ -17,7 +17,7 @@ from harness.base import expect_throughout
 from harness.kafka_clients import Kafka, record_batch
 from harness.kafka_partition import Partition
 from harness.kafka_tools import committed, java_tool
-from harness.sql import health
+from harness.sql import health, restart_later
 
 LIMITS = "limit-operations=off", "limit-write-bytes=0", "limit-write-records=0"
 pytestmark = pytest.mark.cluster(kafka=True, controllers=1, deliveries=1, analysts=1, settings=LIMITS)
@@ -192,6 +192,70 @@ def test_a_queue_holds_what_it_has_not_deleted(cluster, kafka):
     table.wait_compacted(with_tombstones=False)
 
 
+def test_a_dead_letter_holds_nothing_and_is_never_another_record(cluster, kafka):
+    def receive(*options):
+        return cluster.run("weir", "queue", "receive", queue, *options).stdout.splitlines()
+    table = held_table(cluster, kafka)
+    queue = f"{table.name}/q"
+    table.ctl("queue", "create", queue, "--from", "trim-horizon", "--visibility", "1s", "--receives", "1")
+    assert len(receive("--count", "2", "--wait", "30s", "--no-delete")) == 2
+    assert receive("--wait", "3s", "--delete") == []
+    table.write(["stays"])
+    assert receive("--count", "1", "--wait", "30s", "--delete") == [table.history[2][2]]
+    table.wait_compacted()
+    assert table.history[1][2] in (dead := receive("--dead", "--wait", "3s", "--delete")) and table.history[2][2] not in dead
+
+
+def test_readers_of_a_grown_topic_hold_its_closed_shard_and_let_it_go(cluster, kafka, tmp_path):
+    table = held_table(cluster, kafka)
+    queue = f"{table.name}/q"
+    table.ctl("queue", "create", queue, "--from", "trim-horizon")
+    table.ctl("delivery", "target", "create", table.name, "--folder", str(tmp_path))
+    table.ctl("delivery", "create", table.name, "--stream", table.name, "--target", table.name, "--interval", "300ms", "--from", "trim-horizon")
+    cluster.create(f"{table.name}-copy", 1)
+    table.ctl("sql", "create", table.name, "-", "--from", "trim-horizon", stdin=COPY.format(table.name))
+    table.write(["stays", "goes"])
+    kafka.grow(table.name, 2)
+    table.partition.find_leader()
+    table.write(["stays", "new", "new"])
+    wait_for("only the queue holds it", 150, lambda: f"queue {queue} still needs" in health(cluster))
+    assert table.stored() == table.history
+    assert len(cluster.run("weir", "queue", "receive", queue, "--count", "7", "--wait", "30s", "--delete").stdout.split()) == 7
+    table.wait_compacted()
+    assert len(cluster.run("weir", "get", f"{table.name}-copy").stdout.split()) == 7
+    wait_for("no reader lags", 60, lambda: table.name not in health(cluster) and {"read": 7, "pending": 0}.items() <= (
+        cluster.json("weirctl", "delivery", "describe", table.name).get("counts") or {}).items())
+    table.ctl("sql", "delete", table.name, "--yes")
+
+
+def test_health_names_a_replica_that_compaction_waits_for(cluster, kafka):
+    table = held_table(cluster, kafka)
+    follower = f"broker-{next(n for n in (2, 3) if n != table.partition.leader)}"
+    cluster.local("term", follower)
+    try:
+        wait_for("the finding", 90, lambda: table.write(["stays"]) or re.search(f"topic {table.name} exceeds .*: a replica is down", health(cluster)))
+    finally:
+        cluster.local("start", follower)
+    table.partition.find_leader()
+    table.wait_compacted()
+
+
+def test_sql_takes_an_old_compacted_topic_for_a_whole_table(own_cluster, own_kafka, monkeypatch):
+    def total():
+        return [json.loads(line)["n"] for line in own_cluster.run("weir", "get", "sum").stdout.splitlines()][-1:]
+    table = Table(own_cluster, own_kafka)
+    table.write(["a", "b", "a", "b"])
+    table.wait_compacted()
+    restart_later(own_cluster, monkeypatch, "+3h")
+    sql = f"""CREATE TABLE t (id STRING, n INT, PRIMARY KEY (id) NOT ENFORCED) WITH ('stream' = '{table.name}');
+        CREATE STREAM s WITH ('stream' = 'sum') AS SELECT SUM(%s) AS n FROM t;"""
+    own_cluster.create("sum", 1)
+    table.ctl("sql", "create", "a", "-", "--from", "trim-horizon", stdin=sql % "n")
+    wait_for("the sum", 60, lambda: total() == [2 + 3])
+    table.ctl("sql", "update", "a", "-", stdin=sql % "2 * n")
+    wait_for("the new sum", 60, lambda: total() == [2 * (2 + 3)])
+
+
 def test_health_names_a_consumer_that_may_miss_a_tombstone(cluster, kafka):
     table, app = held_table(cluster, kafka), unique("app")
     cluster.run("weir", "consume", app, table.name, "--count", "2")
@@ -262,7 +326,7 @@ def test_an_upgrade_compacts_nothing_until_somebody_asks(bin_dir):
         change(new)
         new.wait_compacted()
         expect_throughout(5, lambda: all(table.stored() == table.history for table in old), "an old topic was compacted")
-        assert re.search(r"not compacted \(nor are 2 more\).*weirctl stream compact topic-", health(cluster), re.S)
+        assert re.search(r"not compacted \(nor are 2 more\).*weirctl stream compact topic", health(cluster), re.S)
         assert "weirctl stream compact" in asked.ctl("stream", "describe", asked.name).stdout
 
         manager = new.topic.admin.user(policy(["kinesis:UpdateStreamMode", "kinesis:IncreaseStreamRetentionPeriod"]))

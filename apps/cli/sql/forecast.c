@@ -168,7 +168,7 @@ int forecast_refuse(struct program *program, const struct forecast *forecast)
     const struct state_fate *last = &forecast->states[forecast->lost - 1];
     return program_fail(
         program, WEIR_INVALID,
-        "the state of the %s of line %u would be lost, because it has changed and its input has expired in part: see --dry-run, and confirm with --accept-loss",
+        "the state of the %s of line %u would be lost, because it has changed and its input has expired in part or is compacted: see --dry-run, and confirm with --accept-loss",
         last->name, last->line);
 }
 
