@@ -7,6 +7,7 @@ import uuid
 
 CHUNK, HEAD, TAG = 16384, 24, 16
 STORED_CHUNK = HEAD + CHUNK + TAG
+_keys = {}  # by their IDs: all that a cluster was seen with, since a rotation removes the old one from its file
 
 
 def _derive(key, use, size=32):
@@ -19,7 +20,8 @@ def _cipher(cluster, path, key_id):
     cluster_id, name = re.search(r"([0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})/(.*)", str(path)).groups()
     with open(os.path.join(cluster.dir, "cluster-key"), encoding="ascii") as file:
         keys = [bytes.fromhex(line) for line in file if line.strip() and not line.startswith("#")]
-    key = next(key for key in keys if _derive(key, "weir cluster key id", 4) == key_id[::-1])
+    _keys.update((_derive(key, "weir cluster key id", 4), key) for key in keys)
+    key = _keys[bytes(key_id[::-1])]
     archive_key = _derive(_derive(key, "weir cluster key for other uses"), f"archive of {uuid.UUID(cluster_id).hex}")
     return AESGCM(hmac.digest(archive_key, name.encode(), "sha256"))
 

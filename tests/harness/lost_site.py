@@ -48,7 +48,7 @@ class Minio(contextlib.AbstractContextManager):
         self.process.wait()
         shutil.rmtree(self.home, ignore_errors=True)
 
-    def bodies(self, bucket):
+    def named_bodies(self, bucket):
         """Of the objects with records, in the order of their uploads."""
         rows = [row for page in self.s3.get_paginator("list_objects_v2").paginate(Bucket=bucket) for row in page.get("Contents", ())
                 if row["Size"] and "/state/" not in row["Key"]]
@@ -57,7 +57,10 @@ class Minio(contextlib.AbstractContextManager):
             if name not in self.known:
                 with contextlib.suppress(self.s3.exceptions.NoSuchKey):
                     self.known[name] = self.s3.get_object(Bucket=bucket, Key=name[1])["Body"].read()
-        return [self.known[name] for name in names if name in self.known]
+        return {name[1]: self.known[name] for name in names if name in self.known}
+
+    def bodies(self, bucket):
+        return list(self.named_bodies(bucket).values())
 
 
 def use_minio(s):

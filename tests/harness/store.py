@@ -11,9 +11,12 @@ class Store:
         self.objects = {}  # by "BUCKET/KEY", in the order of their first upload
         self.lock = threading.Lock()
 
-    def bodies(self, bucket):
+    def named_bodies(self, bucket):
         with self.lock:
-            return [body for name, body in self.objects.items() if name.startswith(bucket + "/")]
+            return {name: body for name, body in self.objects.items() if name.startswith(bucket + "/")}
+
+    def bodies(self, bucket):
+        return list(self.named_bodies(bucket).values())
 
     def listing(self, bucket, query):
         prefix, entries = query.get("prefix", ""), {}

@@ -1,11 +1,13 @@
 """A workload for each service. Each creates its resources, and registers its sources and its flows with their documented guarantees."""
 import base64
 import contextlib
+import functools
 import json
 import pathlib
 import re
 import select
 
+from .archive_cipher import plaintext
 from .checkers import KEYS, Guarantee, key_of, wrong_totals
 from .clients import ACCOUNT
 from .iceberg import Lakehouse
@@ -93,7 +95,7 @@ def aggregated(s):
 
 @workload
 def archived(s):
-    """In plaintext, so that the checker finds the records in the store without asking the cluster."""
+    """The checker decrypts the objects itself, and so finds the records without asking the cluster."""
     s.ctl("delivery", "target", "create", "store", *s.store_options)
     s.ctl("archive", "set", "--target", "store", "--bucket", "cold", "--lag", "2s")
     s.site.create("archived", 2)
@@ -101,7 +103,8 @@ def archived(s):
     kinesis_stream(s, "archived")
     s.flows["archived"].health = ("archive/",)  # its old records are only in the store
     flow = s.flow("archive", s.sources["archived"], AT_LEAST_ONCE, ["archive/"])
-    s.repeat("archive", lambda: flow.replace({item for body in s.store.bodies("cold") for item in ARCHIVED.findall(body)}), only_when_watched=True)
+    items_of = functools.cache(lambda name, body: ARCHIVED.findall(plaintext(s.site, name, body)))
+    s.repeat("archive", lambda: flow.replace({item for one in s.store.named_bodies("cold").items() for item in items_of(*one)}), only_when_watched=True)
 
 
 @workload

@@ -4,6 +4,7 @@ import shutil
 import time
 from unittest import mock
 
+from ..archive_cipher import plaintext
 from ..base import expect, wait_for, wait_until
 from ..clients import Administrator, unique
 from ..cluster import Cluster
@@ -82,7 +83,7 @@ def store_is_not_mounted(s):
 
 def skip_damage_and_put_back(s):
     def is_unreadable():
-        objects.update(_take_objects(s, lambda key, body: f"[{name}]".encode() in body))
+        objects.update(_take_objects(s, lambda key, body: f"[{name}]".encode() in plaintext(s.site, key, body)))
         s.site.term(*workers)  # they cache what they have read
         s.site.start(*workers)
         s.goes_on()
