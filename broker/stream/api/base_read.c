@@ -72,15 +72,15 @@ static void on_part_read(struct session_call *call, const struct session_payload
 {
     struct base_request *r = CONTAINER_OF(call, struct base_request, call);
     struct shard *shard = r->api->closing ? NULL : shards_find(r->api->options.shards, r->shard);
-    enum status status = STATUS_OK;
-    if (shard == NULL || shard_base(shard).directory != r->directory) {
-        request_advance(r);
-    } else if (error != NULL && error->status == STATUS_EXPIRED) { /* C6 */
+    const bool is_wanted = shard != NULL && shard_base(shard).directory == r->directory;
+    const enum status status =
+        is_wanted && error == NULL ? keep_part(r, shard, payload) : STATUS_OK;
+    if (is_wanted && error != NULL && error->status == STATUS_EXPIRED) { /* C6 */
         request_fail(r, STATUS_UNAVAILABLE,
                      "the compacted records are in neither the log nor the archive");
-    } else if (error != NULL) {
+    } else if (is_wanted && error != NULL) {
         r->on_failure(r, error, hint);
-    } else if ((status = keep_part(r, shard, payload)) != STATUS_OK) {
+    } else if (status != STATUS_OK) {
         request_fail(r, status,
                      status == STATUS_CORRUPT ? "the compacted records there are damaged"
                                               : status_text(status));

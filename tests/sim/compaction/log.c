@@ -22,7 +22,7 @@ static void store(struct world *w, const struct batch_header *h, const uint8_t *
                   struct bytes payload)
 {
     uint8_t *copy = malloc(batch_bytes(h));
-    CHECK(copy != NULL && batch_end(h) < OFFSETS_MAX);
+    CHECK(copy != NULL && payload.data != NULL && batch_end(h) < OFFSETS_MAX);
     memcpy(copy, head, BATCH_HEADER_BYTES);
     memcpy(copy + BATCH_HEADER_BYTES, payload.data, payload.size);
     for (; w->log.end < batch_end(h); w->log.end++) {
