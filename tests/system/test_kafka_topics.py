@@ -236,7 +236,7 @@ def test_a_topic_and_its_stream_have_one_retention(cluster, kafka):
         assert "cleanup.policy=compact" in refusal(cluster, settled(command))
     ctl(cluster, f"stream kafka {name} on --unset cleanup.policy --set retention.ms=1")
     assert retention() == (1, 3 << 20)
-    assert describe(cluster, name)["kafka"]["settings"] == {"retention.bytes": "3000000", "retention.ms": "1", "segment.ms": "5000"}
+    assert describe(cluster, name)["kafka"]["settings"] == {"retention.bytes": "3000000", "retention.ms": "3600000", "segment.ms": "5000"}
     assert not describe(cluster, name)["kafka"]["is_compacted"]
 
 
@@ -326,8 +326,8 @@ def test_each_change_needs_its_kinesis_action(kafka, admin):
     name = kafka.create_topic()
     user = kafka.as_user(admin.user(policy("kinesis:IncreaseStreamRetentionPeriod")))
     connection = wait_for("the key is known", 30, lambda: (made := user.connect(log_in=False)).log_in(user.key).error_code == 0 and made)
-    wait_for("the policy is known", 30, lambda: alter(connection, name, (SET, "cleanup.policy", "compact")).error_code == 0)
-    for change in (DELETE, "cleanup.policy", None), (SET, "max.message.bytes", "5"), (SET, "segment.ms", "5"):
+    wait_for("the policy is known", 30, lambda: alter(connection, name, (SET, "cleanup.policy", "")).error_code == 0)
+    for change in (DELETE, "cleanup.policy", None), (SET, "cleanup.policy", "compact"), (SET, "max.message.bytes", "5"), (SET, "segment.ms", "5"):
         assert alter(connection, name, change).error_code == DENIED
     topic_id = kafka.connect().topic(name).topic_id
     results = create(connection, new_topic("mine"))[0], delete(connection, name=name), delete(connection, topic_id=topic_id), described(connection, name)
@@ -337,6 +337,7 @@ def test_each_change_needs_its_kinesis_action(kafka, admin):
 def test_a_retention_waits_unchanged_while_a_topic_is_compact(cluster, kafka, admin):
     name = kafka.create_topic()
     ctl(cluster, f"stream retention {name} 30d")
+    ctl(cluster, f"stream kafka {name} on --set cleanup.policy=compact")
     connection = kafka.as_user(admin.user(policy("kinesis:IncreaseStreamRetentionPeriod"))).connect()
     wait_for("the policy is known", 30, lambda: alter(connection, name, (SET, "cleanup.policy", "compact")).error_code == 0)
     assert alter(connection, name, (SET, "retention.ms", "1")).error_code == DENIED
