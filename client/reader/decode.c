@@ -6,6 +6,7 @@
 
 #include "proto/wire/batch.h"
 #include "proto/wire/details.h"
+#include "proto/wire/erased_keys.h"
 #include "proto/wire/kpl.h"
 
 void decoded_release(struct decoded *decoded)
@@ -122,6 +123,31 @@ NODISCARD static enum status grow(struct decoded *out)
     return STATUS_OK;
 }
 
+/* An erased user record keeps its place in its aggregate. Its row has this key, by address, until the
+ * rows behind it have their offsets. */
+static const uint8_t erased_row_key[] = ERASED_KEY;
+
+static bool is_erased_user_record(const struct kpl_record *user, struct hash_range range)
+{
+    return user->data.size == 0 && user->has_hash_key &&
+           memcmp(&user->hash_key, &range.first, sizeof(range.first)) == 0 &&
+           bytes_equal(user->key, bytes_of_string(ERASED_KEY));
+}
+
+static void drop_erased_rows(size_t first, struct decoded *out)
+{
+    size_t kept = first;
+    for (size_t i = first; i < out->count; i++) {
+        if (out->records[i].key != erased_row_key) {
+            if (out->details != NULL) {
+                out->details[kept] = out->details[i];
+            }
+            out->records[kept++] = out->records[i];
+        }
+    }
+    out->count = kept;
+}
+
 /* The user records of an aggregated one. INVALID: it is a plain one. */
 NODISCARD static enum status take_apart(const struct weir_read_record *whole,
                                         const struct decode_source *source, struct decoded *out)
@@ -142,7 +168,7 @@ NODISCARD static enum status take_apart(const struct weir_read_record *whole,
         if (status == STATUS_OK) {
             struct weir_read_record *row = &out->records[out->count++];
             *row = *whole;
-            row->key = user.key.data;
+            row->key = is_erased_user_record(&user, source->range) ? erased_row_key : user.key.data;
             row->key_size = user.key.size;
             row->data = user.data.data;
             row->data_size = user.data.size;
@@ -266,6 +292,9 @@ NODISCARD static enum status take_records(const struct batch_header *h, struct b
         }
         if (status != STATUS_OK) {
             return status;
+        }
+        if (out->count > first && out->records[first].aggregated) {
+            drop_erased_rows(first, out);
         }
     }
     return payload.size == 0 ? STATUS_OK : STATUS_CORRUPT;

@@ -89,12 +89,15 @@ def test_only_a_policy_that_names_the_action_allows_it(cluster):
 
 
 @pytest.mark.main
-def test_a_file_of_keys_that_is_in_doubt_is_refused(cluster):
+def test_a_file_of_keys_that_is_in_doubt_is_refused(cluster, tmp_path):
     people = People(cluster, 1)
     for text, options, why in (("", (), "has no key"), ("ann \n", (), "line 1 begins or ends with a space"), ("a\0n\0n\0\n", (), "UTF-8"),
+                               ("ann\nbob\u00a0\n", (), "line 2 begins or ends with a space"),
                                ("YQ==\nann\n", ("--base64",), "line 2 is not base64"), ("ann\n", ("--wait", "done"), "--wait takes"),
                                ("".join(f"{n}\n" for n in range(20001)), (), "more than 20000")):
         assert why in cluster.run("weirctl", "stream", "erase", people.name, "--keys", "-", *options, stdin=text, check=False).stderr
+    (tmp_path / "keys").write_text("ann\nmüller\n", encoding="cp1252")
+    assert "line 2 is not text" in cluster.run("weirctl", "stream", "erase", people.name, "--keys", tmp_path / "keys", check=False).stderr
     assert cluster.run("weirctl", "stream", "erase", "missing", "--keys", "-", stdin="ann", check=False).returncode == 3
     assert cluster.json("weirctl", "stream", "erasures", people.name)["erasures"] == []
 
@@ -105,7 +108,7 @@ def test_the_records_of_two_keys_leave_readers_and_disks(cluster):
     people.put("--compression", "zstd", pad="x" * 3000)
     before = people.read()
     assert len(files_with(cluster, people.secret("ann"))) >= 3
-    done = people.erase("\ufeffann\r", "eve", "ann", "nobody", wait="erased")
+    done = people.erase("\ufeffann\r", "\ufeffeve", "ann", "nobody", wait="erased")
     assert (done["status"], done["keys"], done["records"]) == ("erased", 3, 80)
     assert people.read() == people.without(before, "ann", "eve")
     assert files_with(cluster, people.secret("ann")) == files_with(cluster, people.secret("eve")) == []
@@ -138,9 +141,11 @@ def test_a_record_of_an_aggregate_is_blanked_in_its_place(cluster):
         return sorted(map(json.dumps, records))
     before = users()
     people.erase("ann", wait="erased")
-    after = users()
-    assert in_order(one for one in after if one["partition_key"] != "-") == in_order(one for one in before if one["partition_key"] != "ann")
-    assert {one["data"] for one in after if one["partition_key"] == "-"} == {""} and files_with(cluster, people.secret("ann")) == []
+    assert in_order(users()) == in_order(one for one in before if one["partition_key"] != "ann")
+    assert files_with(cluster, people.secret("ann")) == []
+    people.erase("sue", wait="unreadable")
+    cluster.run("weir", "put", people.name, "--aggregate", "--key-separator", ":", stdin="-:\n-:\n")  # these are no blanks
+    assert sorted(one["partition_key"] for one in users()) == sorted(["-"] * 2 + ["bob", "eve", "joe"] * 20)
 
 
 def test_a_binary_key_of_an_encrypted_topic(cluster):

@@ -49,25 +49,38 @@ static enum status add_erased_key(struct bytes line, bool is_base64, struct buf 
     return status;
 }
 
+/* Also the no-break and zero-width spaces that are copied from mails and web pages. */
+static bool has_outer_space(struct bytes line)
+{
+    static const char *const spaces[] = {" ", "\t", "\xc2\xa0", "\xe2\x80\x8b"};
+    bool has_space = false;
+    for (size_t i = 0; i < sizeof(spaces) / sizeof(*spaces); i++) {
+        const size_t size = strlen(spaces[i]);
+        has_space |=
+            line.size >= size && (memcmp(line.data, spaces[i], size) == 0 ||
+                                  memcmp(line.data + line.size - size, spaces[i], size) == 0);
+    }
+    return has_space;
+}
+
 /* A key that is not what was meant would be reported as erased. So a line is taken as it is, but for its
  * end and a byte order mark, and one that is in doubt is refused. */
 static enum status take_key_line(struct bytes line, size_t number, bool is_base64,
                                  struct buf *digests, struct error *error)
 {
-    if (number == 1 && line.size >= 3 && memcmp(line.data, "\xef\xbb\xbf", 3) == 0) {
-        line = bytes_of(line.data + 3, line.size - 3);
-    }
+    line = utf8_unmarked(line); /* in any line, since files are joined */
     line.size -= line.size > 0 && line.data[line.size - 1] == '\n';
     line.size -= line.size > 0 && line.data[line.size - 1] == '\r';
     if (line.size == 0) {
         return STATUS_OK;
     }
-    if (memchr(line.data, '\0', line.size) != NULL || memchr(line.data, '\r', line.size) != NULL) {
+    if (!utf8_is_valid(line) || memchr(line.data, '\0', line.size) != NULL ||
+        memchr(line.data, '\r', line.size) != NULL) {
         return error_set(error, STATUS_INVALID,
                          "line %zu is not text: save the keys as UTF-8, or give them with --base64",
                          number);
     }
-    if (strchr(" \t", line.data[0]) != NULL || strchr(" \t", line.data[line.size - 1]) != NULL) {
+    if (has_outer_space(line)) {
         return error_set(
             error, STATUS_INVALID,
             "line %zu begins or ends with a space: remove it, or give such keys with --base64",
