@@ -40,6 +40,7 @@ LAYERS = {
     "lib/usage": "lib/record lib/record/file lib/team proto/schema",
     "lib/identity": "proto/schema",
     "lib/risk": "",
+    "lib/setting": "lib/access lib/archive proto/schema",
     "lib/kafka_topic": "lib/archive proto/schema",
     "lib/team": "lib/iam/rights proto/schema",
     "lib/dynamodb": "",
@@ -50,7 +51,7 @@ LAYERS = {
     "lib/serde": "lib/gzip lib/record",
     "lib/topics": "lib/aws proto/schema",
     "lib/delivery/name": "lib/record",
-    "lib/delivery/spec": "lib/delivery/name lib/record lib/record/file proto/wire",
+    "lib/delivery/spec": "lib/setting lib/delivery/name lib/record lib/record/file proto/wire",
     "lib/delivery/destination": "lib/delivery/spec lib/record proto/schema",
     "lib/process": "lib/http proto/net proto/schema",
     "lib/objects": "lib/aws lib/delivery/spec",
@@ -111,7 +112,7 @@ LAYERS = {
     "controller/state": "lib/access controller/state/db controller/core/election controller/core/moves controller/core proto/schema",
     "controller/state/command": "lib/team lib/identity lib/flow lib/iam lib/access lib/archive lib/delivery/spec lib/dynamodb proto/wire proto/schema "
                                 "lib/iam/rights controller/state/db controller/core/coordinator controller/core/lease controller/core/moves controller/core "
-                                "controller/core/site controller/state lib/kafka_topic lib/usage proto/route",
+                                "controller/core/site controller/state lib/kafka_topic lib/setting lib/usage proto/route",
     "controller/state/watch": "proto/schema controller/state/db controller/core/moves",
     "controller/context": "lib/access lib/delivery/spec proto/net proto/schema controller/state/command controller/raft lib/iam lib/iam/rights proto/route "
                           "controller/state controller/state/db controller/core controller/core/scaling controller/state/watch lib/flow",
@@ -125,7 +126,7 @@ LAYERS = {
     "controller/gateway/kms": "lib/access lib/aws lib/iam/rights controller/state controller/state/secret",
     "controller/gateway": "lib/oidc lib/access lib/aws lib/iam lib/iam/rights proto/net proto/schema controller/active controller/active/* controller/context "
                           "controller/gateway/iam controller/gateway/kms controller/state/db controller/state/secret lib/delivery/spec",
-    "controller/rpc": "lib/risk lib/team controller/core/coordinator lib/kafka_topic lib/topics controller/state/db "
+    "controller/rpc": "lib/setting lib/risk lib/team controller/core/coordinator lib/kafka_topic lib/topics controller/state/db "
                       "lib/access lib/iam lib/iam/rights lib/aws lib/delivery/spec lib/dynamodb lib/process proto/net proto/schema "
                       "controller/active controller/active/* "
                       "controller/gateway controller/raft controller/context controller/core controller/core/lease controller/state controller/state/secret",
@@ -171,10 +172,10 @@ PARTS = {
                      "apps/analytics/live lib/kafka_batch proto/codec proto/wire "
                      "apps/analytics/snapshots apps/analytics/stated apps/registry apps/rejected client/admin lib/function lib/record lib/serde proto/schema "
                      "client/consumer client/handle client/producer client/queue client/reader",
-    "apps/console": "apps/rejected lib/access lib/archive "
+    "apps/console": "lib/setting apps/rejected lib/access lib/archive "
                     "apps/analytics/definition apps/cli/common apps/cli/data apps/cli/stream apps/status lib/aws lib/delivery/* lib/http lib/iam "
                     "client/admin lib/objects lib/oidc lib/process lib/topics proto/net proto/schema lib/gzip lib/record",
-    "apps/cli": "lib/archive_file "
+    "apps/cli": "lib/archive_file lib/setting "
                 "lib/flow lib/access lib/analytics lib/archive apps/status lib/topics lib/iam lib/iam/rights lib/delivery/name lib/delivery/spec "
                 "lib/delivery/filter apps/analytics/definition apps/analytics/live lib/usage lib/record lib/record/file lib/gzip lib/sql/plan "
                 "apps/registry apps/rejected lib/serde apps/analytics/prepare apps/analytics/stated apps/analytics/tables lib/sql/record lib/sql/task "
@@ -192,7 +193,7 @@ OPEN = ("lib/kafka_topic",
 # Further public headers of other folders.
 PUBLIC = ("lib/serde/framed.h", "lib/serde/resolve.h", "lib/serde/value.h", "lib/serde/history.h", "lib/serde/table.h",
           "lib/sql/record/resolved.h", "apps/registry/history.h", "apps/registry/units.h",
-          "lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/sql/value/rules.h",
+          "lib/setting/stream.h", "lib/setting/stream.def", "lib/http/proxy.h", "lib/sql/plan/diff.h", "lib/sql/value/rules.h",
           *(f"apps/delivery/iceberg/{name}.h" for name in ("cache", "create", "list", "metadata", "writer")),
           "apps/analytics/schedule/coordinator.h", "apps/analytics/schedule/shares.h", "apps/worker/turnstile.h",
           "apps/delivery/window/precedence.h", "controller/state/secret/archive_key.h",

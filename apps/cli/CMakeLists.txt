@@ -1,4 +1,4 @@
-weir_library(client_cli SOURCES common/args.c data/lines.c common/print.c common/table.c common/text.c LINK base record status_text)
+weir_library(client_cli SOURCES common/args.c data/lines.c common/print.c common/table.c common/text.c LINK base record setting status_text)
 weir_library(client_upgrade SOURCES cluster/upgrade.c LINK weir_headers)
 
 weir_library(client_multilang SOURCES data/multilang.c LINK client_cli weir_client)
@@ -20,7 +20,7 @@ weir_library(client_program
     SOURCES common/input.c common/names.c common/place.c common/profile.c common/program.c common/confirm.c common/signals.c common/usage.c common/values.c
             ${CMAKE_CURRENT_BINARY_DIR}/completion_scripts.c common/completion.c
             common/command.c common/complete.c common/former.c common/help.c common/commands.c
-            stream/app_change.c stream/app_reset.c stream/reset_plan.c stream/group_plan.c stream/groups.c stream/apps.c stream/consumers.c stream/control.c stream/erase.c stream/kafka.c stream/limits.c stream/settings.c stream/streams.c stream/trim.c
+            stream/app_change.c stream/app_reset.c stream/reset_plan.c stream/group_plan.c stream/groups.c stream/apps.c stream/consumers.c stream/control.c stream/erase.c stream/kafka.c stream/limits.c stream/settings.c stream/streams.c stream/trim.c stream/update.c
             cluster/balance.c cluster/bundle.c cluster/certificates.c cluster/replace_ca.c cluster/controllers.c cluster/events.c
             cluster/disks.c cluster/figures.c cluster/limits.c cluster/moves.c cluster/skip_damage.c cluster/teams.c
             cluster/operate.c cluster/processes.c cluster/top.c cluster/top_json.c cluster/upgrade_check.c cluster/way_back.c
@@ -38,7 +38,7 @@ weir_library(client_program
             delivery/delivery.c delivery/delivery_schema.c delivery/delivery_show.c delivery/delivery_target.c
             delivery/delivery_invoke.c delivery/delivery_repeat.c delivery/delivery_tools.c delivery/delivery_update.c delivery/target_options.c topic/topic.c
             topic/bulk.c topic/call.c topic/manage.c topic/publish.c cluster/space.c
-    LINK access archive archive_recovery_key aws oidc ${CMAKE_DL_LIBS} lib_kafka_topic status cli_dev iam iam_rights client_cli client_multilang client_upgrade weir_client
+    LINK access archive archive_recovery_key aws oidc ${CMAKE_DL_LIBS} lib_kafka_topic setting_stream status cli_dev iam iam_rights client_cli client_multilang client_upgrade weir_client
          analytics_live analytics_definition analytics_configuration analytics_prepare analytics_stated analytics_tables delivery_spec delivery_filter record_details record_search registry rejected topics usage_prices)
 # No file of a command can print users' text raw by leaving out a header.
 foreach(target IN ITEMS client_cli cli_dev client_program)

@@ -180,21 +180,31 @@ enum weir_status weir_stream_change(struct weir_client *client, const char *name
     return change(client, name, from, ADMIN_WAIT(from->timeout_ms, NULL, error));
 }
 
+enum weir_status admin_stream_set(struct weir_client *client, const char *name,
+                                  Weir__StreamControl *body, bool no_wait, uint32_t timeout_ms,
+                                  struct weir_error *error)
+{
+    if (body->kind_case == WEIR__STREAM_CONTROL__KIND_RETENTION) { /* without Kinesis's bounds */
+        return weir_stream_retention(client, name, body->retention->hours, timeout_ms, error);
+    }
+    body->name = admin_text(name);
+    const struct admin_question question = {.method = RPC_STREAM_CONTROL,
+                                            .body = &body->base,
+                                            .changes = true,
+                                            .stream = name,
+                                            .then = no_wait ? NULL : admin_wait,
+                                            .wait = &until_known};
+    return admin_ask(client, &question, ADMIN_WAIT(timeout_ms, NULL, error));
+}
+
 static enum weir_status change_topic(struct weir_client *client, const char *name,
                                      Weir__KafkaChange *kafka, const struct weir_kafka_change *from,
                                      struct weir_error *error)
 {
     Weir__StreamControl body = WEIR__STREAM_CONTROL__INIT;
-    body.name = admin_text(name);
     body.kind_case = WEIR__STREAM_CONTROL__KIND_KAFKA;
     body.kafka = kafka;
-    const struct admin_question question = {.method = RPC_STREAM_CONTROL,
-                                            .body = &body.base,
-                                            .changes = true,
-                                            .stream = name,
-                                            .then = from->no_wait ? NULL : admin_wait,
-                                            .wait = &until_known};
-    return admin_ask(client, &question, ADMIN_WAIT(from->timeout_ms, NULL, error));
+    return admin_stream_set(client, name, &body, from->no_wait, from->timeout_ms, error);
 }
 
 enum weir_status admin_stream_compact(struct weir_client *client, const char *name,

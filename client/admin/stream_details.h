@@ -11,6 +11,11 @@ const Weir__StreamAttributes *admin_stream_attributes(const struct weir_stream *
  * `status_known`, in Unix milliseconds. 0: there is none. */
 uint64_t admin_stream_deleted_ms(const struct weir_stream *stream);
 
+/* Sends a change that has its kind. As weir_stream_change(). */
+enum weir_status admin_stream_set(struct weir_client *client, const char *name,
+                                  Weir__StreamControl *body, bool no_wait, uint32_t timeout_ms,
+                                  struct weir_error *error);
+
 struct weir_kafka_change;
 /* Starts the compaction of a compact topic of an earlier release. Of `how`, only the waiting counts. */
 enum weir_status admin_stream_compact(struct weir_client *client, const char *name,

@@ -6,6 +6,7 @@
 #include "controller/rpc/judgment.h"
 #include "lib/iam/rights/resource.h"
 #include "lib/kafka_topic/settings.h"
+#include "lib/setting/stream.h"
 #include "lib/team/stream_limits.h"
 #include "lib/team/team.h"
 #include "proto/schema/command_version.h"
@@ -19,10 +20,11 @@ bool judge_create_stream(struct judgment *j, const Weir__CreateStream *in)
 
 static enum access_rule retention_rule(const struct judgment *j, const char *stream, uint32_t hours)
 {
+    const struct stream_setting *setting = stream_setting_of(WEIR__STREAM_CONTROL__KIND_RETENTION);
     struct db_stream row;
     return db_stream_find(j->c->db, stream, &row) && hours < row.retention_hours
-               ? ACCESS_kinesis_DecreaseStreamRetentionPeriod
-               : ACCESS_kinesis_IncreaseStreamRetentionPeriod;
+               ? setting->needs_to_lower
+               : setting->needs;
 }
 
 bool judge_change_retention(struct judgment *j, const Weir__ChangeRetention *in)
@@ -78,22 +80,29 @@ static bool allows_policy(struct judgment *j, const Weir__StreamControl__Policy 
                       in->consumer[0] == '\0' ? stream : consumer_of(stream, in->consumer));
 }
 
-static bool allows_monitoring(struct judgment *j, const Weir__StreamControl__Monitoring *in,
-                              struct access_resource stream)
+static bool allows_row(struct judgment *j, const Weir__StreamControl *in,
+                       struct access_resource stream)
 {
-    bool only_enables = in->enable != 0 && in->disable == 0;
-    return (in->enable == 0 || judge_rule(j, ACCESS_kinesis_EnableEnhancedMonitoring, stream)) &&
-           (only_enables || judge_rule(j, ACCESS_kinesis_DisableEnhancedMonitoring, stream));
-}
-
-static bool allows_retention_size(struct judgment *j, uint32_t mib, struct access_resource stream)
-{
-    uint32_t now = stream.stream == NULL ? 0 : stream.stream->retention_mib;
-    return judge_rule(j,
-                      mib != 0 && (now == 0 || mib <= now)
-                          ? ACCESS_kinesis_DecreaseStreamRetentionPeriod
-                          : ACCESS_kinesis_IncreaseStreamRetentionPeriod,
-                      stream);
+    const struct stream_setting *setting = stream_setting_of(in->kind_case);
+    if (setting == NULL) {
+        return judge_reject(j, STATUS_INVALID,
+                            "the controllers do not know this change of a stream");
+    }
+    bool raises = true, lowers = false;
+    if (in->kind_case == WEIR__STREAM_CONTROL__KIND_MONITORING) {
+        raises = in->monitoring->enable != 0;
+        lowers = !raises || in->monitoring->disable != 0;
+    } else if (in->kind_case == WEIR__STREAM_CONTROL__KIND_ENCRYPTION) {
+        raises = in->encryption->encrypt;
+        lowers = !raises;
+    } else if (setting->needs_to_lower != ACCESS_NO_RULE) {
+        uint64_t wanted = stream_setting_sent(setting, in);
+        uint64_t now = stream.stream == NULL ? 0 : stream_setting_value(setting, 0, stream.stream);
+        lowers = wanted != 0 && (now == 0 || wanted <= now);
+        raises = !lowers;
+    }
+    return (!raises || judge_rule(j, setting->needs, stream)) &&
+           (!lowers || judge_rule(j, setting->needs_to_lower, stream));
 }
 
 static bool allows_kafka(struct judgment *j, const Weir__KafkaChange *in,
@@ -145,7 +154,8 @@ static bool allows_limiting(struct judgment *j, const Weir__StreamLimits *in,
         return judge_rule(j, ACCESS_weir_LimitStream, access_cluster) &&
                judge_resource(j, ACCESS_AFFECTED, stream);
     }
-    return judge_rule(j, ACCESS_kinesis_UpdateStreamMode, stream) &&
+    return judge_rule(j, stream_setting_of(WEIR__STREAM_CONTROL__KIND_STREAM_LIMITS)->needs,
+                      stream) &&
            (!limits_need_operator(j, in, stream, why) ||
             judge_also(j, ACCESS_weir_OperateCluster, access_cluster, why));
 }
@@ -153,22 +163,9 @@ static bool allows_limiting(struct judgment *j, const Weir__StreamLimits *in,
 bool judge_stream_control(struct judgment *j, const Weir__StreamControl *in)
 {
     const struct access_resource stream = rights_stream(j->c, in->name);
-    switch (in->kind_case) {
+    switch ((unsigned)in->kind_case) {
     case WEIR__STREAM_CONTROL__KIND_RETENTION:
         return judge_rule(j, retention_rule(j, in->name, in->retention->hours), stream);
-    case WEIR__STREAM_CONTROL__KIND_RETENTION_SIZE:
-        return allows_retention_size(j, in->retention_size->mib, stream);
-    case WEIR__STREAM_CONTROL__KIND_MONITORING:
-        return allows_monitoring(j, in->monitoring, stream);
-    case WEIR__STREAM_CONTROL__KIND_MAX_RECORD:
-        return judge_rule(j, ACCESS_kinesis_UpdateMaxRecordSize, stream);
-    case WEIR__STREAM_CONTROL__KIND_ENCRYPTION:
-        return judge_rule(j,
-                          in->encryption->encrypt ? ACCESS_kinesis_StartStreamEncryption
-                                                  : ACCESS_kinesis_StopStreamEncryption,
-                          stream);
-    case WEIR__STREAM_CONTROL__KIND_WARM:
-        return judge_rule(j, ACCESS_kinesis_UpdateStreamWarmThroughput, stream);
     case WEIR__STREAM_CONTROL__KIND_TAGS:
         return allows_tags(j, in->tags, stream);
     case WEIR__STREAM_CONTROL__KIND_POLICY:
@@ -188,18 +185,11 @@ bool judge_stream_control(struct judgment *j, const Weir__StreamControl *in)
         return judge_rule(j, ACCESS_weir_OperateCluster, access_cluster);
     case WEIR__STREAM_CONTROL__KIND_STREAM_LIMITS:
         return allows_limiting(j, in->stream_limits, stream);
-    case WEIR__STREAM_CONTROL__KIND_DISTRIBUTION:
-        return judge_rule(j, ACCESS_kinesis_UpdateStreamRecordDistributionStrategy, stream);
     case WEIR__STREAM_CONTROL__KIND_KAFKA:
         return allows_kafka(j, in->kafka, stream);
-    case WEIR__STREAM_CONTROL__KIND_MODE:
-    case WEIR__STREAM_CONTROL__KIND_THIRD_COPY:
-        return judge_rule(j, ACCESS_kinesis_UpdateStreamMode, stream);
-    case WEIR__STREAM_CONTROL__KIND__NOT_SET:
-    case _WEIR__STREAM_CONTROL__KIND__CASE_IS_INT_SIZE:
-        break;
+    default:
+        return allows_row(j, in, stream);
     }
-    return judge_reject(j, STATUS_INVALID, "the controllers do not know this change of a stream");
 }
 
 /* ---- the archive ---- */

@@ -40,8 +40,8 @@ class Night:
         self.cluster.run("weirctl", "key", "create", "--name", "ann")
         self.kinesis("AddTagsToStream", {"StreamName": "orders", "Tags": {"team": "blue"}})
         told = [(event["by"], event["topic"], event["what"]) for event in self.events("--stream", "orders")]
-        expect(told == [("admin", "stream", "was created with 4 shards"), ("admin", "stream", "keeps records for 2 days"),
-                        ("admin", "limits", "limits: write-bytes 10000000"), ("admin", "stream", "tags: 1 set, 0 removed")],
+        expect(told == [("admin", "stream", "was created with 4 shards"), ("admin", "stream", "retention is 2d"),
+                        ("admin", "limits", "write-bytes is 10MB"), ("admin", "stream", "tags: 1 set, 0 removed")],
                f"of orders: {told}")
         every = self.events()
         expect(any(event["topic"] == "key" and " of ann was created" in event["what"] for event in every), f"no key: {every}")

@@ -8,9 +8,9 @@ from harness.running import Running
 def test_every_setting_is_shown(cluster):
     cluster.create("shown", 1)
     changes = [("reshard 2", "shards     2", "open_shard_count", 2),
-               ("retention 77h", "77 h", "retention_hours", 77),
-               ("record-size 2MiB", "2048 KiB", "max_record_kib", 2048),
-               ("third-copy 7ms", "7 ms", "third_copy_ms", 7),
+               ("retention 77h", "77h", "retention_hours", 77),
+               ("record-size 2MiB", "2MiB", "max_record_kib", 2048),
+               ("third-copy 7ms", "7ms", "third_copy_ms", 7),
                ("encrypt", "alias/aws/kinesis", "encryption_key", "alias/aws/kinesis"),
                ("monitor OutgoingBytes", "OutgoingBytes", "shard_metrics", ["OutgoingBytes"]),
                ("tag team=blue", "team=blue", "tags", {"team": "blue"}),
@@ -25,7 +25,7 @@ def test_every_setting_is_shown(cluster):
     cluster.run("weirctl", "consumer", "register", "shown", "audit")
     described = cluster.json(*describe)
     assert described["limits"] | {"stream": "shown"} == limits and described["consumers"] == ["audit"]
-    assert "write_records 77/s, read_calls none" in cluster.run(*describe).stdout
+    assert "write-records 77 read-bytes cluster read-calls none" in " ".join(cluster.run(*describe).stdout.split())
 
 
 def test_tags_and_consumers_need_their_permissions(cluster, admin):

@@ -45,7 +45,7 @@ def stream(cluster):
 @pytest.mark.main
 def test_the_newest_records_stay(cluster, admin, stream):
     assert cluster.json("weirctl", "stream", "describe", stream)["retention_bytes"] == MIB
-    assert "1 MiB in each shard" in cluster.run("weirctl", "stream", "describe", stream).stdout
+    assert "retention-size      1MiB" in cluster.run("weirctl", "stream", "describe", stream).stdout
     end = put(cluster, stream, 0, 2.5)
     kept = trimmed(cluster, stream)
     assert kept == list(range(kept[0], end)) and len(kept) >= 0.95 * MIB / RECORD

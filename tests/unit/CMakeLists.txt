@@ -32,6 +32,7 @@ set(cluster unit/client/handle/scene.c unit/client/handle/fake_cluster.c unit/cl
 
 weir_test_needs(lib/http LINK http SOURCES ${certificates})
 weir_test_needs(lib/team LINK lib_team)
+weir_test_needs(lib/setting LINK setting_stream)
 weir_test_needs(lib/kafka_topic LINK lib_kafka_topic)
 weir_test_needs(lib/objects/responses WRAP exchange_run)
 weir_test_needs(apps/delivery/catalog/directory WRAP fsync)

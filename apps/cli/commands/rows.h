@@ -3,6 +3,7 @@
 
 #include "apps/cli/commands/options.def"
 #include "lib/delivery/spec/destinations.def"
+#include "lib/setting/stream.def"
 
 #define SECTION(title)    {.kind = COMMAND_SECTION, .name = (title)},
 #define GROUP(word, text) {.kind = COMMAND_GROUP, .name = (word), .summary = (text)},

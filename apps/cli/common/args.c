@@ -7,7 +7,7 @@
 
 #include "apps/cli/common/text.h"
 #include "base/quantity.h"
-#include "lib/archive/row.h"
+#include "lib/setting/setting.h"
 
 /* The option that `word` names; *out_value is what stands behind '=', or NULL. */
 static const struct arg_option *find_option(const char *word, const struct arg_option *options,
@@ -173,29 +173,11 @@ enum status args_duration(const char *text, const char *what, uint32_t *out_ms, 
 
 enum { HOUR_MS = 3600 * 1000 };
 
-/* As quantity_duration(), and "10y", "1.5 years". */
-NODISCARD static enum status long_duration(const char *text, uint64_t bare_ms, uint64_t *out_ms,
-                                           struct error *error)
-{
-    static const char *const years[] = {"y", "yr", "yrs", "year", "years"};
-    char number[32];
-    size_t digits = strspn(text, "0123456789.");
-    const char *unit = text + digits + strspn(text + digits, " ");
-    for (size_t i = 0; digits < sizeof(number) && i < sizeof(years) / sizeof(years[0]); i++) {
-        (void)snprintf(number, sizeof(number), "%.*s", (int)digits, text);
-        if (strcasecmp(unit, years[i]) == 0 &&
-            quantity_duration(number, (uint64_t)8760 * HOUR_MS, out_ms, NULL) == STATUS_OK) {
-            return STATUS_OK;
-        }
-    }
-    return quantity_duration(text, bare_ms, out_ms, error);
-}
-
 enum status args_period(const char *text, const char *what, uint64_t bare_ms, uint64_t low_ms,
                         uint64_t high_ms, uint64_t *out_ms, struct error *error)
 {
     struct error why;
-    if (long_duration(text, bare_ms, out_ms, &why) != STATUS_OK) {
+    if (setting_duration(text, bare_ms, out_ms, &why) != STATUS_OK) {
         return error_set(error, STATUS_INVALID, "%s: %s", what, why.text);
     }
     char low[TEXT_DURATION_BYTES], high[TEXT_DURATION_BYTES];
@@ -207,30 +189,11 @@ enum status args_period(const char *text, const char *what, uint64_t bare_ms, ui
                            low, high, text);
 }
 
-enum status args_retention(const char *text, const char *what, uint32_t *out_hours,
-                           struct error *error)
-{
-    uint64_t ms = 0;
-    if (strcasecmp(text, "forever") == 0) {
-        *out_hours = ARCHIVE_RETENTION_FOREVER;
-        return STATUS_OK;
-    }
-    if (long_duration(text, HOUR_MS, &ms, NULL) != STATUS_OK || ms == 0 || ms % HOUR_MS != 0 ||
-        (ms / HOUR_MS > ARCHIVE_RETENTION_HOURS_MAX && ms / HOUR_MS != ARCHIVE_RETENTION_FOREVER)) {
-        return error_set(error, STATUS_INVALID,
-                         "%s must be a number of hours from 1 to 8760, or a time such as 48h, 7d "
-                         "or 2w (of an archived stream up to 10y, or forever), not '%.60s'",
-                         what, text);
-    }
-    *out_hours = (uint32_t)(ms / HOUR_MS);
-    return STATUS_OK;
-}
-
 enum status args_hours(const char *text, const char *what, uint64_t low, uint64_t high,
                        uint64_t *out, struct error *error)
 {
     uint64_t ms = 0;
-    if (long_duration(text, HOUR_MS, &ms, NULL) != STATUS_OK || ms % HOUR_MS != 0 ||
+    if (setting_duration(text, HOUR_MS, &ms, NULL) != STATUS_OK || ms % HOUR_MS != 0 ||
         ms / HOUR_MS < low || ms / HOUR_MS > high) {
         return error_set(error, STATUS_INVALID,
                          "%s must be a number of hours from %" PRIu64 " to %" PRIu64

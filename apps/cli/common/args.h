@@ -66,9 +66,6 @@ NODISCARD enum status args_hours(const char *text, const char *what, uint64_t lo
 NODISCARD enum status args_period(const char *text, const char *what, uint64_t bare_ms,
                                   uint64_t low_ms, uint64_t high_ms, uint64_t *out_ms,
                                   struct error *error);
-/* Whole hours, up to what an archived stream can have; or "forever". */
-NODISCARD enum status args_retention(const char *text, const char *what, uint32_t *out_hours,
-                                     struct error *error);
 NODISCARD enum status args_bytes(const char *text, const char *what, uint64_t low, uint64_t high,
                                  uint64_t *out, struct error *error);
 /* A bare number is seconds; 0 to `high_ms`. */

@@ -44,10 +44,10 @@ struct program {
     const char *app, *policy;     /* of iam allow; of key create */
     const char *endpoint;         /* of iam explain */
     bool no_policy, export_lines; /* of key create */
-    const char *timeout, *give_up, *shards, *retention, *key, *key_field, *delimiter, *ack_log,
-        *from, *from_what, *to, *to_what, *until, *until_what, *match, *format, *shard, *count,
-        *key_name, *at, *alias, *description, *days, *compression, *gather, *aggregate_bytes,
-        *producers, *consumers, *record_bytes, *rate, *duration, *keys;
+    const char *timeout, *give_up, *shards, *key, *key_field, *delimiter, *ack_log, *from,
+        *from_what, *to, *to_what, *until, *until_what, *match, *format, *shard, *count, *key_name,
+        *at, *alias, *description, *days, *compression, *gather, *aggregate_bytes, *producers,
+        *consumers, *record_bytes, *rate, *duration, *keys;
     struct program_delivery {
         const char *target, *bucket, *prefix, *error_prefix, *size, *time_zone, *split, *partition,
             *columns;
@@ -58,10 +58,6 @@ struct program {
         const char *region, *authority, *user; /* of a target */
         bool path_style;
     } delivery;
-    struct {
-        const char *write_bytes, *write_records, *read_bytes, *read_calls, *iterator_calls,
-            *subscription_bytes;
-    } limits;
 };
 
 /* Declares run_NAME() for each row of the command table. */

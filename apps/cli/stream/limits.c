@@ -4,107 +4,40 @@
 #include <string.h>
 
 #include "apps/cli/common/program.h"
-#include "apps/cli/common/text.h"
+#include "apps/cli/stream/settings.h"
+#include "apps/cli/stream/update.h"
 #include "base/shard_metrics.h"
 
 /* ---- stream limits ---- */
 
-enum { LIMITS = 6 };
-
-struct row {
-    const char *name, *option, *given, *unit;
-    uint64_t *value;
-};
-
-static void rows_of(const struct program *p, struct weir_stream_limits *limits,
-                    struct row rows[LIMITS])
-{
-    const struct row all[LIMITS] = {
-        {"write_bytes", "--write-bytes", p->limits.write_bytes, "B/s", &limits->write_bytes},
-        {"write_records", "--write-records", p->limits.write_records, "records/s",
-         &limits->write_records},
-        {"read_bytes", "--read-bytes", p->limits.read_bytes, "B/s", &limits->read_bytes},
-        {"read_calls", "--read-calls", p->limits.read_calls, "calls/s", &limits->read_calls},
-        {"iterator_calls", "--iterator-calls", p->limits.iterator_calls, "calls/s",
-         &limits->iterator_calls},
-        {"subscription_bytes", "--subscription-bytes", p->limits.subscription_bytes, "B/s",
-         &limits->subscription_bytes},
-    };
-    memcpy(rows, all, sizeof(all));
-}
-
-/* "none", "cluster", "4096", "64KiB", "2MiB". False: a sentence was printed. */
-static bool take_limit(const struct program *program, const struct row *row)
-{
-    if (strcmp(row->given, "none") == 0 || strcmp(row->given, "cluster") == 0) {
-        *row->value = row->given[0] == 'n' ? WEIR_NO_LIMIT : WEIR_CLUSTER_LIMIT;
-        return true;
-    }
-    struct error bad = {0};
-    bool is_size = strcmp(row->unit, "B/s") == 0;
-    if ((is_size ? args_bytes : args_number)(row->given, row->option, 1, UINT32_MAX, row->value,
-                                             &bad) != STATUS_OK) {
-        (void)program_fail(program, WEIR_INVALID, "%s; or none, or cluster", bad.text);
-        return false;
-    }
-    return true;
-}
-
-static int print_limits(const struct program *program, const char *stream,
-                        const struct row rows[LIMITS])
-{
-    struct json json = {0};
-    json_object_begin(&json, NULL);
-    json_string(&json, "stream", stream);
-    for (int i = 0; i < LIMITS; i++) {
-        uint64_t value = *rows[i].value;
-        const char *word = value == WEIR_CLUSTER_LIMIT ? "cluster"
-                           : value == WEIR_NO_LIMIT    ? "none"
-                                                       : NULL;
-        if (word != NULL) {
-            json_string(&json, rows[i].name, word);
-        } else {
-            json_number(&json, rows[i].name, value);
-        }
-        if (!program->json && word != NULL) {
-            (void)printf("%-20s %s\n", rows[i].name, word);
-        } else if (!program->json) {
-            (void)printf("%-20s %" PRIu64 " %s\n", rows[i].name, value, rows[i].unit);
-        }
-    }
-    json_object_end(&json);
-    if (program->json) {
-        return program_print_json(program, &json);
-    }
-    json_release(&json);
-    return EXIT_CODE_OK;
-}
-
 int run_stream_limits(struct program *program, const char *const *words)
 {
-    struct weir_stream_limits limits;
+    struct stream_update update;
+    struct weir_stream *stream = NULL;
     struct weir_error error;
-    struct row rows[LIMITS];
-    bool changes = false;
-    rows_of(program, &limits, rows);
-    if (weir_stream_limits_get(program->client, words[0], program->timeout_ms, &limits, &error) !=
-        WEIR_OK) {
+    int code = stream_update_read(program, &update);
+    if (code == EXIT_CODE_OK && update.count > 0) {
+        code = stream_update_run(program, words[0], &update);
+    }
+    if (code != EXIT_CODE_OK || (update.count > 0 && !program->json)) {
+        return code;
+    }
+    if (weir_stream_describe(program->client, words[0], false, program->timeout_ms, &stream,
+                             &error) != WEIR_OK) {
         return program_error(program, &error);
     }
-    for (int i = 0; i < LIMITS; i++) {
-        if (rows[i].given != NULL && !take_limit(program, &rows[i])) {
-            return EXIT_CODE_USAGE;
-        }
-        changes = changes || rows[i].given != NULL;
+    if (program->json) {
+        struct json json = {0};
+        json_object_begin(&json, NULL);
+        json_string(&json, "stream", words[0]);
+        stream_limits_show(stream, &json);
+        json_object_end(&json);
+        code = program_print_json(program, &json);
+    } else {
+        stream_limits_show(stream, NULL);
     }
-    if (!changes) {
-        return print_limits(program, words[0], rows);
-    }
-    if (weir_stream_limits_set(program->client, words[0], &limits, program->timeout_ms, &error) !=
-        WEIR_OK) {
-        return program_error(program, &error);
-    }
-    return program->json ? print_limits(program, words[0], rows) : EXIT_CODE_OK;
+    weir_stream_free(stream);
+    return code;
 }
 
 /* ---- shard metrics ---- */

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #include <weir/identity.h>
 
@@ -9,27 +10,7 @@
 #include "apps/status/group_name.h"
 #include "base/shard_metrics.h"
 #include "client/admin/stream_details.h"
-
-enum { LIMITS = 6 };
-
-struct limits {
-    struct {
-        const char *name;
-        uint64_t value;
-    } each[LIMITS];
-};
-
-static struct limits limits_of(const Weir__StreamAttributes *a)
-{
-    static const Weir__StreamLimits unset = WEIR__STREAM_LIMITS__INIT;
-    const Weir__StreamLimits *own = a->limits != NULL ? a->limits : &unset;
-    return (struct limits){{{"write_bytes", own->write_bytes},
-                            {"write_records", own->write_records},
-                            {"read_bytes", own->read_bytes},
-                            {"read_calls", own->read_calls},
-                            {"iterator_calls", own->iterator_calls},
-                            {"subscription_bytes", own->subscription_bytes}}};
-}
+#include "lib/setting/stream.h"
 
 static uint32_t open_shards(const struct weir_stream *stream)
 {
@@ -38,16 +19,6 @@ static uint32_t open_shards(const struct weir_stream *stream)
         count += stream->shards[i].takes_records;
     }
     return count;
-}
-
-static const char *mode_of(const Weir__StreamAttributes *a)
-{
-    return a->mode == WEIR__STREAM_MODE__STREAM_ON_DEMAND ? "on-demand" : "provisioned";
-}
-
-static uint32_t max_record_kib(const Weir__StreamAttributes *a)
-{
-    return a->max_record_kib == 0 ? 1024 : a->max_record_kib;
 }
 
 static bool archives_plaintext(const Weir__StreamAttributes *a)
@@ -121,33 +92,27 @@ static void print_applications(const struct weir_stream *stream, const struct se
     (void)puts(sizes == NULL ? "?" : shown == 0 ? "no application" : "");
 }
 
-static void print_limits(const Weir__StreamAttributes *a)
+/* Adds a member for each row, or without `json` prints a line. */
+static void show_settings(const struct weir_stream *stream, struct json *json)
 {
-    const struct limits limits = limits_of(a);
-    int own = 0;
-    (void)printf("limits     ");
-    for (int i = 0; i < LIMITS; i++) {
-        uint64_t value = limits.each[i].value;
-        if (value == WEIR_NO_LIMIT) {
-            (void)printf("%s%s none", own++ > 0 ? ", " : "", limits.each[i].name);
-        } else if (value != WEIR_CLUSTER_LIMIT) {
-            (void)printf("%s%s %" PRIu64 "/s", own++ > 0 ? ", " : "", limits.each[i].name, value);
+    for (size_t i = 0; i < STREAM_SETTING_COUNT; i++) {
+        const char *name = stream_settings[i].row.name;
+        char text[SETTING_TEXT_BYTES];
+        stream_setting_text(&stream_settings[i], stream->retention_hours,
+                            admin_stream_attributes(stream), text);
+        if (json != NULL) {
+            json_string(json, name, text);
+        } else {
+            (void)printf("%-11s%-20s%s\n", i == 0 ? "settings" : "", name, text);
         }
     }
-    (void)puts(own == 0 ? "the cluster's" : own < LIMITS ? "; otherwise the cluster's" : "");
 }
 
 static void print_lists(const Weir__StreamAttributes *a, struct settings_view view)
 {
-    (void)printf("metrics    %s", a->monitoring == 0 ? "none" : "");
-    for (int i = 0, shown = 0; i < SHARD_METRICS; i++) {
-        if ((a->monitoring >> i & 1) != 0) {
-            (void)printf("%s%s", shown++ > 0 ? ", " : "", shard_metric_names[i]);
-        }
-    }
-    (void)printf("\nconsumers  %s", !view.consumers       ? "(needs kinesis:ListStreamConsumers)"
-                                    : a->n_consumers == 0 ? "none with enhanced fan-out"
-                                                          : "");
+    (void)printf("consumers  %s", !view.consumers       ? "(needs kinesis:ListStreamConsumers)"
+                                  : a->n_consumers == 0 ? "none with enhanced fan-out"
+                                                        : "");
     for (size_t i = 0; view.consumers && i < a->n_consumers; i++) {
         (void)printf("%s%s", i > 0 ? ", " : "", a->consumers[i]->name);
     }
@@ -163,14 +128,11 @@ static void print_lists(const Weir__StreamAttributes *a, struct settings_view vi
 void stream_settings_print(const struct weir_stream *stream, struct settings_view view)
 {
     const Weir__StreamAttributes *a = admin_stream_attributes(stream);
-    char created[TEXT_TIME_BYTES], retention[TEXT_DURATION_BYTES], local[TEXT_DURATION_BYTES];
+    char created[TEXT_TIME_BYTES], local[TEXT_DURATION_BYTES];
     text_time(stream->created_ms, created);
-    text_retention(stream->retention_hours, retention);
-    (void)printf("stream     %s\nstate      %s\nshards     %u\nretention  %s\n", stream->name,
-                 weir_stream_state_name(stream->state), open_shards(stream), retention);
-    if (a->retention_mib != 0) {
-        (void)printf("size limit %u MiB in each shard\n", a->retention_mib);
-    }
+    (void)printf("stream     %s\nstate      %s\nshards     %u\n", stream->name,
+                 weir_stream_state_name(stream->state), open_shards(stream));
+    show_settings(stream, NULL);
     if (a->archive_local_s != 0) {
         text_duration((uint64_t)a->archive_local_s * 1000, local);
         (void)printf("archived   yes; brokers keep the last %s\nplaintext  %s in the archive\n",
@@ -178,19 +140,7 @@ void stream_settings_print(const struct weir_stream *stream, struct settings_vie
     } else {
         (void)printf("archived   no\n");
     }
-    (void)printf("mode       %s\n", mode_of(a));
     stream_kafka_print(stream);
-    if (a->warm_mibps != 0) {
-        (void)printf("warm       %u MiB/s\n", a->warm_mibps);
-    }
-    (void)printf("records    up to %u KiB, distributed %s\nencryption %s\n", max_record_kib(a),
-                 a->spread ? "evenly" : "by partition key", a->encrypted ? a->key_id : "none");
-    if (stream->third_copy_ms != WEIR_CLUSTER_WAIT) {
-        (void)printf("third copy %u ms\n", stream->third_copy_ms);
-    } else {
-        (void)printf("third copy the cluster's wait\n");
-    }
-    print_limits(a);
     print_applications(stream, &view);
     print_lists(a, view);
     (void)printf("created    %s\nmetadata   version %" PRIu64 "\n\n", created, stream->version);
@@ -198,19 +148,26 @@ void stream_settings_print(const struct weir_stream *stream, struct settings_vie
 
 /* ---- JSON ---- */
 
-static void write_limits(struct json *json, const Weir__StreamAttributes *a)
+void stream_limits_show(const struct weir_stream *stream, struct json *json)
 {
-    const struct limits limits = limits_of(a);
-    json_object_begin(json, "limits");
-    for (int i = 0; i < LIMITS; i++) {
-        uint64_t value = limits.each[i].value;
-        if (value == WEIR_CLUSTER_LIMIT || value == WEIR_NO_LIMIT) {
-            json_string(json, limits.each[i].name, value == WEIR_NO_LIMIT ? "none" : "cluster");
+    for (size_t i = 0; i < STREAM_SETTING_COUNT; i++) {
+        const struct stream_setting *setting = &stream_settings[i];
+        if (stream_setting_kind(setting) != WEIR__STREAM_CONTROL__KIND_STREAM_LIMITS) {
+            continue;
+        }
+        const char *name = strchr(setting->stored, '.') + 1;
+        uint64_t value = stream_setting_value(setting, 0, admin_stream_attributes(stream));
+        char text[SETTING_TEXT_BYTES];
+        setting_write(&setting->row, value, text);
+        bool is_word = value == WEIR_CLUSTER_LIMIT || value == WEIR_NO_LIMIT;
+        if (json == NULL) {
+            (void)printf("%-20s %s%s\n", name, text, is_word ? "" : "/s");
+        } else if (is_word) {
+            json_string(json, name, text);
         } else {
-            json_number(json, limits.each[i].name, value);
+            json_number(json, name, value);
         }
     }
-    json_object_end(json);
 }
 
 static void write_lists(struct json *json, const Weir__StreamAttributes *a,
@@ -265,6 +222,10 @@ void stream_settings_write(struct json *json, const struct weir_stream *stream,
 {
     const Weir__StreamAttributes *a = admin_stream_attributes(stream);
     json_number(json, "open_shard_count", open_shards(stream));
+    json_object_begin(json, "settings");
+    show_settings(stream, json);
+    json_object_end(json);
+    /* Scripts read these members. A new setting needs none. */
     if (a->retention_mib != 0) {
         json_number(json, "retention_bytes", (uint64_t)a->retention_mib << 20);
     } else {
@@ -275,18 +236,22 @@ void stream_settings_write(struct json *json, const struct weir_stream *stream,
         json_number(json, "archive_local_s", a->archive_local_s);
         json_bool(json, "archive_plaintext", archives_plaintext(a));
     }
-    json_string(json, "mode", mode_of(a));
+    json_string(json, "mode",
+                a->mode == WEIR__STREAM_MODE__STREAM_ON_DEMAND ? "on-demand" : "provisioned");
     json_bool(json, "is_kafka_topic", a->kafka != NULL);
     stream_kafka_write(json, stream);
     json_number(json, "warm_mibps", a->warm_mibps);
     json_string(json, "record_distribution", a->spread ? "AUTO" : "USER_PARTITION_KEY");
-    json_number(json, "max_record_kib", max_record_kib(a));
+    json_number(json, "max_record_kib",
+                stream_setting_value(stream_setting_find("record-size"), 0, a));
     if (a->encrypted) {
         json_string(json, "encryption_key", a->key_id);
     } else {
         json_null(json, "encryption_key");
     }
-    write_limits(json, a);
+    json_object_begin(json, "limits");
+    stream_limits_show(stream, json);
+    json_object_end(json);
     write_applications(json, stream, view.sizes);
     if (a->kafka != NULL && view.groups != NULL) {
         size_t at = 0;

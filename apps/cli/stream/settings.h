@@ -24,6 +24,9 @@ void stream_settings_print(const struct weir_stream *stream, struct settings_vie
 void stream_settings_write(struct json *json, const struct weir_stream *stream,
                            struct settings_view view);
 
+/* Adds a member for each limit, or without `json` prints a line. */
+void stream_limits_show(const struct weir_stream *stream, struct json *json);
+
 /* kafka.c: the part of both that is about the stream as a Kafka topic. */
 void stream_kafka_print(const struct weir_stream *stream);
 void stream_kafka_write(struct json *json, const struct weir_stream *stream);

@@ -8,6 +8,7 @@
 #include "apps/cli/common/program.h"
 #include "apps/cli/common/text.h"
 #include "apps/cli/stream/settings.h"
+#include "apps/cli/stream/update.h"
 #include "base/clock.h"
 #include "base/stream_name.h"
 #include "client/admin/stream_details.h"
@@ -53,22 +54,36 @@ static enum weir_status create_stream(struct program *program, const char *name,
 int run_stream_create(struct program *program, const char *const *words)
 {
     struct error bad;
+    struct stream_update update;
     uint64_t shards = 1;
     uint64_t hours = 0;
+    const char *retention = args_given(&program->args, "--retention", 0);
     if ((program->shards != NULL &&
          args_number(program->shards, "--shards", 1, 10000, &shards, &bad) != STATUS_OK) ||
-        (program->retention != NULL &&
-         args_hours(program->retention, "--retention", 1, 8760, &hours, &bad) != STATUS_OK)) {
+        (retention != NULL &&
+         args_hours(retention, "--retention", 1, 8760, &hours, &bad) != STATUS_OK)) {
         return program_fail(program, WEIR_INVALID, "%s", bad.text);
     }
+    int code = stream_update_read(program, &update);
+    if (code != EXIT_CODE_OK) {
+        return code;
+    }
+    bool has_more = update.count > (retention != NULL ? 1 : 0);
     struct weir_create_options options = {.shards = (uint32_t)shards,
                                           .retention_hours = (uint32_t)hours,
                                           .allow_fewer_zones = program->allow_fewer_zones,
-                                          .no_wait = program->no_wait,
+                                          .no_wait = program->no_wait && !has_more,
                                           .timeout_ms = program->timeout_ms};
     struct weir_error error;
     if (create_stream(program, words[0], &options, &error) != WEIR_OK) {
         return program_error(program, &error);
+    }
+    code = has_more ? stream_update_run(program, words[0], &update) : EXIT_CODE_OK;
+    if (code != EXIT_CODE_OK) {
+        (void)program_fail(
+            program, WEIR_INVALID,
+            "stream %s was created without some of its settings: use 'stream update'", words[0]);
+        return code;
     }
     return program_changed(program, words[0], !program->no_wait);
 }
@@ -78,47 +93,6 @@ int run_stream_delete(struct program *program, const char *const *words)
     struct weir_error error;
     if (weir_stream_delete(program->client, words[0], !program->no_wait, program->timeout_ms,
                            &error) != WEIR_OK) {
-        return program_error(program, &error);
-    }
-    return program_changed(program, words[0], !program->no_wait);
-}
-
-static bool confirm_retention(struct program *program, const char *name, uint32_t hours)
-{
-    struct weir_stream *stream = NULL;
-    char before[TEXT_DURATION_BYTES] = "?", after[TEXT_DURATION_BYTES];
-    if (!program_asks(program)) {
-        return true;
-    }
-    enum weir_status status =
-        weir_stream_describe(program->client, name, false, program->timeout_ms, &stream, NULL);
-    bool may_be_shorter =
-        status == WEIR_OK ? hours < stream->retention_hours : status != WEIR_NOT_FOUND;
-    if (status == WEIR_OK) {
-        text_retention(stream->retention_hours, before);
-    }
-    weir_stream_free(stream);
-    text_retention(hours, after);
-    return !may_be_shorter ||
-           program_confirm(
-               program,
-               "Shorten the retention of stream %s from %s to %s, and permanently delete older records?",
-               name, before, after);
-}
-
-int run_stream_retention(struct program *program, const char *const *words)
-{
-    struct error bad;
-    uint32_t hours;
-    if (args_retention(words[1], "RETENTION", &hours, &bad) != STATUS_OK) {
-        return program_fail(program, WEIR_INVALID, "%s", bad.text);
-    }
-    if (!confirm_retention(program, words[0], hours)) {
-        return EXIT_CODE_FAILED;
-    }
-    struct weir_error error;
-    if (weir_stream_retention(program->client, words[0], hours, program->timeout_ms, &error) !=
-        WEIR_OK) {
         return program_error(program, &error);
     }
     return program_changed(program, words[0], !program->no_wait);

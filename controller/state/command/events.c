@@ -2,46 +2,39 @@
  * who reads it can do the same or the opposite. */
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
+#include "base/cleanup.h"
 #include "controller/state/command/archive.h"
+#include "controller/state/command/attributes.h"
 #include "controller/state/command/leases.h"
 #include "lib/dynamodb/write.h"
+#include "lib/setting/stream.h"
 
-static void tell_retention(struct db *db, const char *stream, uint32_t hours)
+/* The values that the stream has now, of the rows that this kind of change sets. Of several rows,
+ * those that have their default are left out: "write-bytes is 4MiB, read-calls is none". */
+static void tell_settings(struct db *db, const char *name, Weir__StreamControl__KindCase kind)
 {
-    if (hours == ARCHIVE_RETENTION_FOREVER) {
-        db_event(db, DB_TOPIC_STREAM, stream, "keeps records forever");
+    const struct stream_setting *first = stream_setting_of(kind);
+    struct db_stream stream;
+    if (first == NULL || !db_stream_find(db, name, &stream)) {
         return;
     }
-    bool days = hours % 24 == 0 && hours > 24;
-    db_event(db, DB_TOPIC_STREAM, stream, "keeps records for %u %s", days ? hours / 24 : hours,
-             days         ? "days"
-             : hours == 1 ? "hour"
-                          : "hours");
-}
-
-static void tell_limits(struct db *db, const char *stream, const Weir__StreamLimits *in)
-{
-    const struct {
-        const char *name;
-        uint64_t value;
-    } limits[] = {
-        {"write-bytes", in->write_bytes},       {"write-records", in->write_records},
-        {"read-bytes", in->read_bytes},         {"read-calls", in->read_calls},
-        {"iterator-calls", in->iterator_calls}, {"subscription-bytes", in->subscription_bytes},
-    };
-    char text[300] = "";
-    size_t size = 0;
-    for (size_t i = 0; i < sizeof(limits) / sizeof(limits[0]); i++) {
-        if (limits[i].value == UINT64_MAX) {
-            size += (size_t)snprintf(text + size, sizeof(text) - size, " %s none", limits[i].name);
-        } else if (limits[i].value != 0) {
-            size += (size_t)snprintf(text + size, sizeof(text) - size, " %s %" PRIu64,
-                                     limits[i].name, limits[i].value);
+    AUTO(attributes_free) Weir__StreamAttributes *attributes = db_attributes_get(db, stream.id);
+    bool is_several = kind == WEIR__STREAM_CONTROL__KIND_STREAM_LIMITS;
+    char text[300] = "", value[SETTING_TEXT_BYTES];
+    for (size_t i = 0; attributes != NULL && i < STREAM_SETTING_COUNT; i++) {
+        const struct stream_setting *setting = &stream_settings[i];
+        size_t size = strlen(text);
+        stream_setting_text(setting, stream.retention_hours, attributes, value);
+        if (stream_setting_kind(setting) == kind &&
+            (!is_several || strcmp(value, setting->row.fallback) != 0)) {
+            (void)snprintf(text + size, sizeof(text) - size, "%s%s is %.200s", size > 0 ? ", " : "",
+                           setting->row.name, value);
         }
     }
-    db_event(db, DB_TOPIC_LIMITS, stream, size == 0 ? "limits are the defaults%s" : "limits:%s",
-             text);
+    db_event(db, is_several || first->is_limit ? DB_TOPIC_LIMITS : DB_TOPIC_STREAM, name, "%s",
+             text[0] == '\0' && is_several ? "limits are the defaults" : text);
 }
 
 static void tell_encryption(struct db *db, const Weir__StreamControl *in)
@@ -87,18 +80,6 @@ static void tell_kafka(struct db *db, const char *stream, const Weir__KafkaChang
 static void tell_stream(struct db *db, const Weir__StreamControl *in)
 {
     switch ((unsigned)in->kind_case) {
-    case WEIR__STREAM_CONTROL__KIND_RETENTION:
-        tell_retention(db, in->name, in->retention->hours);
-        break;
-    case WEIR__STREAM_CONTROL__KIND_MODE:
-        db_event(db, DB_TOPIC_STREAM, in->name, "is in %s mode",
-                 in->mode->mode == WEIR__STREAM_MODE__STREAM_ON_DEMAND ? "on-demand"
-                                                                       : "provisioned");
-        break;
-    case WEIR__STREAM_CONTROL__KIND_MAX_RECORD:
-        db_event(db, DB_TOPIC_LIMITS, in->name, "records of Kinesis clients have up to %u KiB",
-                 in->max_record->kib);
-        break;
     case WEIR__STREAM_CONTROL__KIND_ENCRYPTION:
         tell_encryption(db, in);
         break;
@@ -120,30 +101,15 @@ static void tell_stream(struct db *db, const Weir__StreamControl *in)
     case WEIR__STREAM_CONTROL__KIND_DELETE_STREAM:
         db_event(db, DB_TOPIC_STREAM, in->name, "was deleted");
         break;
-    case WEIR__STREAM_CONTROL__KIND_RETENTION_SIZE:
-        if (in->retention_size->mib == 0) {
-            db_event(db, DB_TOPIC_STREAM, in->name, "is no longer retained by size");
-        } else {
-            db_event(db, DB_TOPIC_STREAM, in->name, "keeps %u MiB in each shard",
-                     in->retention_size->mib);
-        }
-        break;
     case WEIR__STREAM_CONTROL__KIND_KAFKA:
         tell_kafka(db, in->name, in->kafka);
-        break;
-    case WEIR__STREAM_CONTROL__KIND_STREAM_LIMITS:
-        tell_limits(db, in->name, in->stream_limits);
         break;
     case WEIR__STREAM_CONTROL__KIND_ACCOUNT:
     case WEIR__STREAM_CONTROL__KIND_LIMITS:
         db_event(db, DB_TOPIC_LIMITS, "", "limits of the whole cluster were changed");
         break;
     default:
-        db_event(db, DB_TOPIC_STREAM, in->name, "%s was changed",
-                 in->kind_case == WEIR__STREAM_CONTROL__KIND_MONITORING   ? "shard metrics"
-                 : in->kind_case == WEIR__STREAM_CONTROL__KIND_WARM       ? "warm throughput"
-                 : in->kind_case == WEIR__STREAM_CONTROL__KIND_THIRD_COPY ? "third-copy"
-                                                                          : "how records spread");
+        tell_settings(db, in->name, in->kind_case);
         break;
     }
 }
@@ -279,8 +245,7 @@ void command_tell(struct db *db, const Weir__Command *command)
         db_event(db, DB_TOPIC_STREAM, command->delete_stream->name, "was deleted");
         break;
     case WEIR__COMMAND__KIND_CHANGE_RETENTION:
-        tell_retention(db, command->change_retention->name,
-                       command->change_retention->retention_hours);
+        tell_settings(db, command->change_retention->name, WEIR__STREAM_CONTROL__KIND_RETENTION);
         break;
     case WEIR__COMMAND__KIND_STREAM_CONTROL:
         tell_stream(db, command->stream_control->control);

@@ -13,6 +13,7 @@
 #include "controller/state/command/reshard.h"
 #include "controller/state/command/teams.h"
 #include "controller/state/db/indexes.h"
+#include "lib/setting/stream.h"
 #include "lib/team/stream_limits.h"
 #include "proto/schema/cluster_limits.h"
 
@@ -88,11 +89,9 @@ static bool change_retention(struct control *c)
     return in->hours == now || control_begin_update(c);
 }
 
-static bool change_retention_size(struct control *c)
+static bool may_retain_by_size(struct control *c, uint64_t mib)
 {
-    uint32_t mib = c->in->retention_size->mib;
-    if (!needs_active(c) ||
-        (mib != 0 && kafka_topic_keeps_all(c->stream.name, c->attributes, c->result))) {
+    if (mib != 0 && kafka_topic_keeps_all(c->stream.name, c->attributes, c->result)) {
         return false;
     }
     if (stream_is_internal(c->stream.name)) {
@@ -108,11 +107,7 @@ static bool change_retention_size(struct control *c)
                        c->stream.name);
         return false;
     }
-    if (mib == c->attributes->retention_mib) {
-        return true;
-    }
-    c->attributes->retention_mib = mib;
-    return control_begin_update(c);
+    return true;
 }
 
 static bool change_monitoring(struct control *c)
@@ -208,23 +203,6 @@ static bool change_mode(struct control *c)
     return control_begin_update(c);
 }
 
-static bool change_max_record(struct control *c)
-{
-    uint32_t kib = c->in->max_record->kib;
-    if (!needs_active(c)) {
-        return false;
-    }
-    if (!control_max_record_is_good(c->result, kib)) {
-        return false;
-    }
-    uint32_t now = c->attributes->max_record_kib;
-    if (kib == (now == 0 ? COMMAND_MAX_RECORD_KIB : now)) {
-        return true;
-    }
-    c->attributes->max_record_kib = kib;
-    return control_begin_update(c);
-}
-
 bool control_max_record_is_good(struct db_result *result, uint32_t kib)
 {
     if (kib >= COMMAND_MAX_RECORD_KIB && kib <= COMMAND_MAX_RECORD_KIB_MAX) {
@@ -244,32 +222,6 @@ bool control_may_spread(struct control *c)
     command_refuse(c->result, STATUS_INVALID,
                    "The record distribution strategy AUTO is for streams in ON_DEMAND mode only.");
     return false;
-}
-
-static bool change_distribution(struct control *c)
-{
-    bool spread = c->in->distribution->spread;
-    if (!needs_active(c) || (spread && !control_may_spread(c))) {
-        return false;
-    }
-    if (spread == c->attributes->spread) {
-        return true;
-    }
-    c->attributes->spread = spread;
-    return control_begin_update(c);
-}
-
-static bool change_warm(struct control *c)
-{
-    uint32_t mibps = c->in->warm->mibps;
-    if (!needs_active(c) || !control_warm_is_good(c, c->attributes->mode, mibps)) {
-        return false;
-    }
-    if (mibps == c->attributes->warm_mibps) {
-        return true;
-    }
-    c->attributes->warm_mibps = mibps;
-    return control_begin_update(c);
 }
 
 static bool change_limits(struct control *c)
@@ -301,22 +253,41 @@ static bool change_limits(struct control *c)
     return control_begin_update(c);
 }
 
-static bool change_third_copy(struct control *c)
+/* The rules that a row cannot state, and the refusals whose text is that of Kinesis. */
+static bool may_set(struct control *c, const struct stream_setting *setting, uint64_t value)
 {
-    uint32_t ms = c->in->third_copy->wait_ms;
-    if (!needs_active(c)) {
+    struct error why;
+    switch ((unsigned)c->in->kind_case) {
+    case WEIR__STREAM_CONTROL__KIND_RETENTION_SIZE:
+        return may_retain_by_size(c, value);
+    case WEIR__STREAM_CONTROL__KIND_MAX_RECORD:
+        return control_max_record_is_good(c->result, (uint32_t)value);
+    case WEIR__STREAM_CONTROL__KIND_WARM:
+        return control_warm_is_good(c, c->attributes->mode, (uint32_t)value);
+    case WEIR__STREAM_CONTROL__KIND_DISTRIBUTION:
+        return value == 0 || control_may_spread(c);
+    default:
+        if (setting_check(&setting->row, value, &why) == STATUS_OK) {
+            return true;
+        }
+        command_refuse(c->result, STATUS_INVALID, "%s", why.text);
         return false;
     }
-    if (ms > THIRD_COPY_MS_MAX && ms != UINT32_MAX) {
-        command_refuse(c->result, STATUS_INVALID,
-                       "Puts wait for their third copy for 0 to %d ms, not for %u.",
-                       THIRD_COPY_MS_MAX, ms);
+}
+
+/* A row of lib/setting/stream.def that is one number. */
+static bool change_setting(struct control *c)
+{
+    const struct stream_setting *setting = stream_setting_of(c->in->kind_case);
+    CHECK(setting != NULL);
+    uint64_t value = stream_setting_sent(setting, c->in);
+    if (!needs_active(c) || !may_set(c, setting, value)) {
         return false;
     }
-    if (ms == c->attributes->third_copy_ms) {
+    if (value == stream_setting_value(setting, c->stream.retention_hours, c->attributes)) {
         return true;
     }
-    c->attributes->third_copy_ms = ms;
+    stream_setting_store(setting, value, c->attributes);
     return control_begin_update(c);
 }
 
@@ -341,21 +312,15 @@ static bool delete_stream(struct control *c)
 
 static bool apply(struct control *c)
 {
-    switch (c->in->kind_case) {
+    switch ((unsigned)c->in->kind_case) {
     case WEIR__STREAM_CONTROL__KIND_RETENTION:
         return change_retention(c);
-    case WEIR__STREAM_CONTROL__KIND_RETENTION_SIZE:
-        return change_retention_size(c);
     case WEIR__STREAM_CONTROL__KIND_MONITORING:
         return change_monitoring(c);
     case WEIR__STREAM_CONTROL__KIND_MODE:
         return change_mode(c);
-    case WEIR__STREAM_CONTROL__KIND_MAX_RECORD:
-        return change_max_record(c);
     case WEIR__STREAM_CONTROL__KIND_ENCRYPTION:
         return control_encryption(c);
-    case WEIR__STREAM_CONTROL__KIND_WARM:
-        return change_warm(c);
     case WEIR__STREAM_CONTROL__KIND_TAGS:
         return control_tags(c);
     case WEIR__STREAM_CONTROL__KIND_POLICY:
@@ -368,18 +333,10 @@ static bool apply(struct control *c)
         return delete_stream(c);
     case WEIR__STREAM_CONTROL__KIND_STREAM_LIMITS:
         return change_limits(c);
-    case WEIR__STREAM_CONTROL__KIND_THIRD_COPY:
-        return change_third_copy(c);
-    case WEIR__STREAM_CONTROL__KIND_DISTRIBUTION:
-        return change_distribution(c);
     case WEIR__STREAM_CONTROL__KIND_KAFKA:
         return control_kafka(c);
-    case WEIR__STREAM_CONTROL__KIND_ACCOUNT:
-    case WEIR__STREAM_CONTROL__KIND_LIMITS:
-    case WEIR__STREAM_CONTROL__KIND__NOT_SET:
-    case _WEIR__STREAM_CONTROL__KIND__CASE_IS_INT_SIZE:
     default:
-        UNREACHABLE(); /* command_stream_control() */
+        return change_setting(c);
     }
 }
 

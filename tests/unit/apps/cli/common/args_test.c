@@ -135,25 +135,6 @@ TEST(bare_numbers_keep_their_unit_beside_other_spellings)
     assert_string_equal(error.text, "--gather must be at most 1m30s, not '91'");
 }
 
-TEST(a_retention_may_be_years_or_forever)
-{
-    static const struct {
-        const char *text;
-        uint32_t hours;
-    } good[] = {{"24", 24},     {"30d", 720},         {"1y", 8760},
-                {"10y", 87600}, {"1.5 years", 13140}, {"Forever", 876000}};
-    static const char *const bad[] = {"", "0", "90m", "11y", "87601", "y", "1.2.3y", "1yy", "-1y"};
-    struct error error;
-    uint32_t hours = 0;
-    for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++) {
-        assert_int_equal(args_retention(good[i].text, "RETENTION", &hours, &error), STATUS_OK);
-        assert_int_equal(hours, good[i].hours);
-    }
-    for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
-        assert_int_equal(args_retention(bad[i], "RETENTION", &hours, &error), STATUS_INVALID);
-    }
-}
-
 TEST(a_period_has_both_limits)
 {
     struct error error;

@@ -123,7 +123,7 @@ TEST(mistakes_are_explained)
     expect(weir, VALIDATE, "stream burn", "  weir stream delete STREAM [OPTIONS]\n");
     expect(ctl, VALIDATE, "produce s", "did you mean 'weirctl put'?");
     expect(ctl, VALIDATE, "sql lisst", "did you mean 'weirctl sql list'?");
-    expect(ctl, VALIDATE, "stream update s", "unknown command 'stream update'\n");
+    expect(ctl, VALIDATE, "shard update s", "unknown command 'shard update'\n");
     expect(weir, VALIDATE, "get s --since 1h --from 2h", "--from is given twice");
     expect(ctl, VALIDATE, "iam explain a put s --since 1h", "takes no --since");
     expect(weir, VALIDATE, "get", "usage: weir get STREAM");

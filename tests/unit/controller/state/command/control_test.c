@@ -40,13 +40,13 @@ TEST_IN(script_set_up, script_tear_down, a_change_makes_a_stream_updating_until_
 
 TEST_IN(script_set_up, script_tear_down, the_wait_for_the_third_copy_has_a_bound)
 {
-    control_check(*state,
-                  ONE_STREAM "> control s third ms=50\nOK, UPDATING at v7 [stream]\n"
-                             "> settled 1 change=1\nOK [stream]\n"
-                             "> control s third ms=51\n"
-                             "INVALID: Puts wait for their third copy for 0 to 50 ms, not for 51.\n"
-                             "> control s third ms=50\nOK, ACTIVE at v9 [stream]\n"
-                             "> control s third ms=4294967295\nOK, UPDATING at v10 [stream]\n");
+    control_check(*state, ONE_STREAM
+                  "> control s third ms=50\nOK, UPDATING at v7 [stream]\n"
+                  "> settled 1 change=1\nOK [stream]\n"
+                  "> control s third ms=51\n"
+                  "INVALID: --third-copy must be from 0ms to 50ms or cluster, not '51ms'\n"
+                  "> control s third ms=50\nOK, ACTIVE at v9 [stream]\n"
+                  "> control s third ms=4294967295\nOK, UPDATING at v10 [stream]\n");
 }
 
 TEST_IN(script_set_up, script_tear_down, what_is_not_there_is_not_found)

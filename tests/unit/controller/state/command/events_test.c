@@ -80,7 +80,7 @@ TEST_IN(script_set_up, script_tear_down,
     command.change_retention = &change;
     apply(script, &command, "ann", 1000);
     assert_string_equal(look(script->db, (struct db_events_query){.stream = "orders"}).text,
-                        "ann|stream|orders|0|keeps records for 2 days\n"
+                        "ann|stream|orders|0|retention is 2d\n"
                         "|stream|orders|0|was created with 2 shards\n");
     assert_int_equal(look(script->db, (struct db_events_query){.stream = "other"}).count, 0);
     /* ... and three brokers. */
