@@ -52,7 +52,7 @@ LAYERS = {
     "lib/topics": "lib/aws proto/schema",
     "lib/delivery/name": "lib/record",
     "lib/delivery/spec": "lib/setting lib/delivery/name lib/record lib/record/file proto/wire",
-    "lib/delivery/destination": "lib/delivery/spec lib/record proto/schema",
+    "lib/delivery/destination": "lib/aws lib/delivery/spec lib/record proto/schema",
     "lib/process": "lib/http proto/net proto/schema",
     "lib/objects": "lib/aws lib/delivery/spec",
     "lib/oidc": "lib/objects",

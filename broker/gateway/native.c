@@ -32,7 +32,7 @@ void native_identify(const struct gateway_request *r, struct rights_request *by)
     }
     const struct rights_request known =
         n->from.identify(n->from.context, n->from.call, n->source).by;
-    /* A worker publishes for a mapping, whose creator has been checked. */
+    /* A worker publishes for a mapping or a delivery, whose creator has been checked. */
     by->caller = n->from.call->caller.role == RPC_ROLE_WORKER
                      ? (struct rights_caller){.kind = RIGHTS_ROOT, .name = ""}
                      : known.caller;
@@ -99,6 +99,13 @@ static void begin(struct gateway_request *r, struct native_request *n, const Wei
     operation_begin(r);
 }
 
+/* A delivery looks for a loop among the subscriptions, which workers also know as their senders. */
+static bool is_for_workers(const char *operation)
+{
+    return strcmp(operation, "Publish") == 0 || strcmp(operation, "PublishBatch") == 0 ||
+           strcmp(operation, "ListSubscriptionsByTopic") == 0;
+}
+
 void gateway_serve_native(struct gateway *gateway, const struct gateway_native *from)
 {
     struct session_call *call = from->call;
@@ -115,7 +122,7 @@ void gateway_serve_native(struct gateway *gateway, const struct gateway_native *
         weir__sns_call__unpack(IN_ARENA(&r->arena), call->body.size, call->body.data);
     if (n == NULL || in == NULL) {
         session_reply_error(call, STATUS_INVALID, NULL, "the request is malformed");
-    } else if (call->caller.role == RPC_ROLE_WORKER && strcmp(in->operation, "Publish") != 0) {
+    } else if (call->caller.role == RPC_ROLE_WORKER && !is_for_workers(in->operation)) {
         session_reply_error(call, STATUS_DENIED, NULL, "a worker may only publish");
     } else {
         n->from = *from;

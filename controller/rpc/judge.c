@@ -206,7 +206,9 @@ static bool judge_rejected(struct judgment *j, const Weir__RejectedControl *in)
            judge_also(j,
                       is_sql ? ACCESS_kinesisanalytics_UpdateApplication : ACCESS_weir_RunDelivery,
                       rights_resource(j->c, is_sql ? ARN_SQL : ARN_DELIVERY, store->flow, j->arena),
-                      "It retries or dismisses rejected records");
+                      "It retries or dismisses rejected records") &&
+           (is_sql || in->action != WEIR__REJECTED_CONTROL__ACTION__RETRY ||
+            judge_retried_messages(j, store->flow));
 }
 
 /* Who may erase may also see how far that is, and the audit log does not take a look for an erasure. */

@@ -109,6 +109,30 @@ static bool allows_staging(const struct asking *a, const struct target *target, 
            (!is_new || allows_sharing(a, a->spec->backup, target->url));
 }
 
+/* Workers can send to every queue and topic, so the permission to use a target is not enough. */
+static bool allows_messages(const struct asking *a, const struct target *target)
+{
+    if (target_traits(target)->messages == TARGET_NO_MESSAGES) {
+        return true;
+    }
+    bool is_topic = target_traits(target)->messages == TARGET_PUBLISHES_MESSAGES;
+    return judge_also(
+        a->j, is_topic ? ACCESS_sns_Publish : ACCESS_sqs_SendMessage,
+        rights_resource(a->j->c, is_topic ? ARN_TOPIC : ARN_QUEUE, target->url, a->j->arena),
+        "The caller must be able to write to the target's queue or topic, and to use its key");
+}
+
+/* For a resume, a rewind or a retry. Whoever defines a missing target is judged then. */
+static bool allows_stored_messages(const struct asking *a)
+{
+    struct bytes body = definition_body(a->j->c, TARGET_KIND, a->spec->target, a->j->arena, NULL);
+    if (!a->spec->as_messages || (body.size == 0 && !a->j->arena->failed)) {
+        return true;
+    }
+    const struct target *target = read_target(a, body);
+    return target != NULL && allows_messages(a, target);
+}
+
 static bool writes_into_archive(const struct asking *a, const struct spec *spec)
 {
     const Weir__ArchiveSettings *archive = watch_settings(a->j->c->watch)->archive;
@@ -142,7 +166,7 @@ static bool allows_new_targets(const struct asking *a, const struct spec *before
         return judge_reject(a->j, STATUS_NOT_FOUND, "the delivery's target does not exist");
     }
     const struct target *target = read_target(a, body);
-    return target != NULL && allows_staging(a, target, is_new_pair) &&
+    return target != NULL && allows_messages(a, target) && allows_staging(a, target, is_new_pair) &&
            (!target_traits(target)->is_function || a->spec->invokes ||
             allows_invoking(a, a->spec->target));
 }
@@ -164,7 +188,8 @@ static bool allows_delivery(const struct asking *a)
         return false;
     }
     if (!has_body) {
-        return allows_targets(a) && judge_no_more(a->j, ACCESS_STAGING);
+        return allows_targets(a) && allows_stored_messages(a) &&
+               judge_no_more(a->j, ACCESS_STAGING);
     }
     struct spec *before = arena_take(a->j->arena, sizeof(*before));
     if (before == NULL) {
@@ -326,8 +351,8 @@ static bool allows_target(const struct asking *a, bool is_update)
         is_update && a->stored.size > 0 && a->body.size > 0 && !bytes_equal(a->body, a->stored);
     bool is_new_server =
         target->type != before.type || !sharing_is_same_server(target->url, before.url);
-    return allows_store(a, target, &before) && allows_using(a, target->role) &&
-           (!moves || replaces_secrets(a)) &&
+    return allows_messages(a, target) && allows_store(a, target, &before) &&
+           allows_using(a, target->role) && (!moves || replaces_secrets(a)) &&
            allows_credentials(a, target, &before, is_new_server) &&
            allows_receiving(a, target, is_new_server) && allows_moving_archive(a, moves) &&
            allows_patterns(a, target, &before, moves || !is_update);
@@ -492,6 +517,16 @@ bool judge_definition_control(struct judgment *j, const Weir__DefinitionControl 
     return own.kind == ARN_TARGET     ? allows_target(&a, rule == ACCESS_weir_UpdateTarget)
            : own.kind == ARN_DELIVERY ? allows_delivery(&a)
                                       : allows_sql(&a, own);
+}
+
+bool judge_retried_messages(struct judgment *j, const char *delivery)
+{
+    const struct asking a = {.j = j, .spec = arena_take(j->arena, sizeof(*a.spec))};
+    struct bytes body = definition_body(j->c, SPEC_KIND, delivery, j->arena, NULL);
+    if (j->arena->failed) {
+        return judge_reject(j, STATUS_NO_MEMORY, "out of memory");
+    }
+    return body.size == 0 || (read_spec(&a, body) && allows_stored_messages(&a));
 }
 
 bool judge_checkpoints(struct judgment *j, const char *application)

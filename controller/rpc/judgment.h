@@ -53,5 +53,7 @@ bool judge_archive_control(struct judgment *j, const Weir__ArchiveControl *in);
 bool judge_definition_control(struct judgment *j, const Weir__DefinitionControl *in);
 /* Setting or deleting the checkpoints of a delivery's application rewinds that delivery. */
 bool judge_checkpoints(struct judgment *j, const char *application);
+/* A retry of its rejected records writes to the delivery's queue or topic, if it has one. */
+bool judge_retried_messages(struct judgment *j, const char *delivery);
 bool judge_queue_control(struct judgment *j, const Weir__QueueControl *in);
 bool judge_topic_control(struct judgment *j, const Weir__TopicControl *in);

@@ -10,7 +10,7 @@ import shlex
 import pytest
 from botocore.exceptions import ClientError
 
-from harness import Failed, Subscriber, error_of, unique, wait_for
+from harness import Failed, Subscriber, error_of, policy, unique, wait_for
 from harness.postgres import Postgres
 from harness.store import Store
 from harness.warehouse import Warehouse
@@ -161,6 +161,12 @@ def sequence(what, marks=()):
 @sequence("records")
 def native_delivery(a, user):
     a.deliver(user, "--stream {source} --target own --bucket {own} --interval 0s")
+
+
+@sequence("records")
+def native_delivery_into_a_queue(a, user):
+    a.run("weirctl delivery target " + ("update" if "dead" in vars(a) else "create") + " {own} --queue {dead}")
+    a.deliver(user, "--stream {source} --target {own}")
 
 
 @sequence("records")
@@ -361,6 +367,17 @@ def test_another_iceberg_table_is_another_destination(site, people):
                 assert is_denied(lambda who: a.update(who, IcebergDestinationUpdate=a.iceberg(a.own)), user), user.name
         a.update(people["WeirFullAccess"], IcebergDestinationUpdate=a.iceberg(a.own))
         wait_for("a record after the update", 60, lambda: a.feed(marked("records")) or marks_in(a.arrived()))
+
+
+@pytest.mark.parametrize("kind", ["queue", "topic"])
+def test_only_who_may_send_messages_may_deliver_them(site, kind):
+    with Attempt(site) as a:
+        action, place = {"queue": "sqs:SendMessage", "topic": "sns:Publish"}[kind], getattr(a, kind)
+        a.run(f"weirctl delivery target create {a.own} --{kind} {place.name}")
+        others = policy(["firehose:*", "kinesis:*", "kms:*", "weir:*"])
+        for grants in [], [policy(action, place.arn + "x")], [policy(action), policy("kms:*", place.key, effect="Deny")]:
+            assert is_denied(a.deliver, a.admin.user(others, *grants), "--stream {source} --target {own}"), grants
+        a.deliver(a.admin.user(others, policy(action, place.arn)), "--stream {source} --target {own}")
 
 
 def test_splunks_token_is_shown_only_to_those_who_may_set_it(site, people):

@@ -17,7 +17,10 @@
 #include "lib/delivery/spec/usable.h"
 #include "lib/record/time_pattern.h"
 
-enum { INTO_INTERVAL_MS = 1000 }; /* the default for another cluster */
+enum {
+    INTO_INTERVAL_MS = 1000,       /* the default for another cluster, a queue and a topic */
+    MESSAGE_WINDOW_RECORDS = 1000, /* each request looks through its window */
+};
 
 /* ---- options ---- */
 
@@ -383,6 +386,11 @@ static int check_names(struct program *program, bool is_new, struct spec *spec)
     }
     if (is_new && target_traits(&target)->is_catalog && program->compression == NULL) {
         spec->format = FORMAT_SNAPPY;
+    }
+    if (is_new && target_traits(&target)->messages != TARGET_NO_MESSAGES) {
+        spec->as_messages = true;
+        spec->records = MESSAGE_WINDOW_RECORDS;
+        spec->interval_ms = program->interval != NULL ? spec->interval_ms : INTO_INTERVAL_MS;
     }
     struct error why;
     choose_evolution(program, is_new, target.type, spec);

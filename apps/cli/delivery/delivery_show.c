@@ -305,8 +305,8 @@ static void print_invocations(const struct weir_definition *row, const struct vi
 static void print_forwarding(const struct weir_definition *row, const struct view *view)
 {
     const struct spec *spec = &view->spec;
-    (void)printf("  stream      %s\n  target      %s, stream %s\n", spec->source, spec->target,
-                 spec->into);
+    (void)printf("  stream      %s\n  target      %s, %s%s\n", spec->source, spec->target,
+                 spec->as_messages ? "as messages" : "stream ", spec->into);
     (void)printf("  sent        after %.1f s; %s\n", (double)spec->interval_ms / 1000,
                  format_name(spec->format));
     (void)printf("  version     %u, run %u\n  workers     %zu, with %llu shards\n", row->version,
@@ -319,7 +319,7 @@ static void print_view(const struct weir_definition *row, const struct view *vie
     char behind[TEXT_SIZE_BYTES], counts[FLOW_COUNTS_TEXT_BYTES];
     text_size(sum->behind_bytes, behind);
     (void)printf("%s: %s\n", row->name, view->state);
-    if (view->spec.into[0] != '\0') {
+    if (spec_keeps_keys(&view->spec)) {
         print_forwarding(row, view);
     } else {
         (view->spec.invokes ? print_invocations : print_objects)(row, view);

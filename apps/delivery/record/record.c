@@ -175,7 +175,7 @@ static enum status add_sorted(const struct arrival *a, struct bytes data)
         group == NULL ? STATUS_NO_MEMORY
                       : bundle_add(a->bundle, group, a->item->writer != 0 ? a->encoded : data,
                                    delimiter_behind(spec, data), a->item);
-    return status == STATUS_OK && (spec->invokes || spec->into[0] != '\0')
+    return status == STATUS_OK && (spec->invokes || spec_keeps_keys(spec))
                ? bundle_add_partition_key(a->bundle, group, a->partition_key)
                : status;
 }

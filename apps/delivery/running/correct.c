@@ -398,6 +398,8 @@ bool send_window(struct lane *lane, struct sink *sink, const struct window_span 
                                     .evaluator = &lane->evaluator,
                                     .is_repeated = span->again,
                                     .lock = PTHREAD_MUTEX_INITIALIZER}};
+    c.transfer.note = &c.note;
+    c.transfer.store_note = lane_store_note;
     c.transfer.parcel = (struct parcel){.delivery = delivery->name,
                                         .origin = {.delivery = delivery->id,
                                                    .run = window_naming_run(&span->note),

@@ -44,7 +44,7 @@ struct watch {
 
 bool order_is_needed(struct worker *worker, const struct spec *spec)
 {
-    bool has_keys = !spec->from_queue && (spec->unique_keys[0] != '\0' || spec->into[0] != '\0');
+    bool has_keys = !spec->from_queue && (spec->unique_keys[0] != '\0' || spec_keeps_keys(spec));
     bool has_grown = false;
     return has_keys &&
            admin_has_grown_cached(worker->client, spec->source, WORKER_CALL_MS, &has_grown,

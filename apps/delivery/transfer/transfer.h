@@ -62,6 +62,9 @@ struct transfer {
     struct bundle *bundle;
     bool keeps_data;         /* the function is asked for partition keys only */
     struct retry pass_retry; /* of the call of the function that fails */
+    /* Of a window. Blocks until the note is stored. False: the shard is lost. */
+    bool (*store_note)(struct lane *lane, const struct window_note *note);
+    struct window_note *note; /* ditto */
 
     /* How far it is; transfer_reset() clears that. */
     enum window_part part;

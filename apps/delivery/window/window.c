@@ -11,6 +11,10 @@ enum { NOTE_FORMAT = 1, MOVED_FORMAT = 2, FUNCTION_FORMAT = 3, NOTE_BYTES = 12, 
 static_assert((int)FUNCTION_FORMAT == (int)FORMAT_WINDOW_NOTE, "it is the newest");
 enum { REF_BYTES = sizeof(struct window_results), FUNCTION_BYTES = 4 + 2 * REF_BYTES };
 enum { PART_BITS = 2 }; /* a move's checksum is stored above its part */
+enum {
+    HAS_RESUME = 1 << 8,
+    RESUME_BYTES = 24
+}; /* a flag beside the format, for a field at the end */
 
 int window_mark_compare(struct window_mark a, struct window_mark b)
 {
@@ -50,6 +54,7 @@ bool window_may_send(const struct window_note *note)
 bool window_note_move(struct window_note *note, uint32_t version, enum window_part waiting)
 {
     if (note->move_count > 0 && waiting != WINDOW_ERRORS) {
+        note->resume = (struct window_resume){0};
         struct window_move *last = &note->moves[note->move_count - 1];
         last->version = version;
         last->first = waiting > last->first ? waiting : last->first;
@@ -60,6 +65,7 @@ bool window_note_move(struct window_note *note, uint32_t version, enum window_pa
         return false;
     }
     note->moves[note->move_count++] = (struct window_move){.version = version, .first = waiting};
+    note->resume = (struct window_resume){0};
     if (waiting == WINDOW_ERRORS) {
         note->before_move = note->results;
     }
@@ -72,7 +78,7 @@ static uint32_t note_format(bool has_function, bool has_moves)
     return has_function ? FUNCTION_FORMAT : has_moves ? MOVED_FORMAT : NOTE_FORMAT;
 }
 
-size_t window_note_write(const struct window_note *note, uint8_t out[WINDOW_NOTE_BYTES_MAX])
+static size_t write_versions(const struct window_note *note, uint8_t *out)
 {
     CHECK(note->move_count <= WINDOW_MOVES_MAX);
     put_u32(out, note_format(note->function != WINDOW_NO_FUNCTION, note->move_count > 0));
@@ -93,16 +99,39 @@ size_t window_note_write(const struct window_note *note, uint8_t out[WINDOW_NOTE
     return size + FUNCTION_BYTES;
 }
 
+size_t window_note_write(const struct window_note *note, uint8_t out[WINDOW_NOTE_BYTES_MAX])
+{
+    size_t size = write_versions(note, out);
+    if (note->resume.since_ms == 0) {
+        return size;
+    }
+    put_u32(out, get_u32(out) | HAS_RESUME);
+    put_u64(out + size, note->resume.since_ms);
+    put_u64(out + size + 8, note->resume.index);
+    put_u32(out + size + 16, note->resume.sub_sequence);
+    put_u32(out + size + 20, note->resume.part);
+    return size + RESUME_BYTES;
+}
+
 enum status window_note_read(struct bytes bytes, struct window_note *out)
 {
-    bool has_function =
-        bytes.size >= NOTE_BYTES + FUNCTION_BYTES && get_u32(bytes.data) == FUNCTION_FORMAT;
+    uint32_t format = bytes.size >= NOTE_BYTES ? get_u32(bytes.data) : 0;
+    struct window_resume resume = {0};
+    if ((format & HAS_RESUME) != 0 && bytes.size >= NOTE_BYTES + RESUME_BYTES) {
+        format -= HAS_RESUME;
+        bytes.size -= RESUME_BYTES;
+        const uint8_t *tail = bytes.data + bytes.size;
+        resume = (struct window_resume){get_u64(tail), get_u64(tail + 8), get_u32(tail + 16),
+                                        get_u32(tail + 20)};
+    }
+    bool has_function = bytes.size >= NOTE_BYTES + FUNCTION_BYTES && format == FUNCTION_FORMAT;
     bytes.size -= has_function ? FUNCTION_BYTES : 0;
     if (bytes.size < NOTE_BYTES || bytes.size > NOTE_BYTES + WINDOW_MOVES_MAX * MOVE_BYTES ||
         (bytes.size - NOTE_BYTES) % MOVE_BYTES != 0) {
         return STATUS_INVALID;
     }
-    struct window_note note = {.version = get_u32(bytes.data + 4), .run = get_u32(bytes.data + 8)};
+    struct window_note note = {
+        .version = get_u32(bytes.data + 4), .run = get_u32(bytes.data + 8), .resume = resume};
     if (has_function) {
         const uint8_t *tail = bytes.data + bytes.size;
         if (get_u32(tail) < WINDOW_SAME_RESULTS || get_u32(tail) > WINDOW_OLD_RESULTS) {
@@ -112,7 +141,7 @@ enum status window_note_read(struct bytes bytes, struct window_note *out)
         memcpy(note.results.ref, tail + 4, REF_BYTES);
         memcpy(note.before_move.ref, tail + 4 + REF_BYTES, REF_BYTES);
     }
-    if (get_u32(bytes.data) != note_format(has_function, bytes.size > NOTE_BYTES)) {
+    if (format != note_format(has_function, bytes.size > NOTE_BYTES)) {
         return STATUS_INVALID;
     }
     if (note.run >= TAG_MIN) {
@@ -151,6 +180,7 @@ static void begin(struct window *w, const struct window_input *in)
         /* After a restore it may have lost records, and is named by the new run (W10). */
         if (w->open.note.tag % TAG_MODULUS != w->newest.run % TAG_MODULUS) {
             w->open.note.tag = 0;
+            w->open.note.resume = (struct window_resume){0};
         }
         if (w->open.note.run < w->newest.run) {
             w->open.note.run = w->newest.run;

@@ -63,6 +63,14 @@ enum window_function {
     WINDOW_OLD_RESULTS,  /* ... and it was of 1.0, which stores errors only after the data */
 };
 
+/* How far a window has got into a FIFO queue or topic: the first message that may be missing there. */
+struct window_resume {
+    uint64_t since_ms; /* Unix: neither it nor a later one was sent before. 0: nothing is known */
+    uint64_t index;    /* of its record, as in struct item */
+    uint32_t sub_sequence;
+    uint32_t part; /* so many messages of that record come before it */
+};
+
 /* What a prepared window is delivered by; stored beside its end. */
 struct window_note {
     uint32_t version; /* of the definition that gathers it */
@@ -74,6 +82,7 @@ struct window_note {
         before_move; /* if the last move has only errors: the results that have them */
     uint32_t move_count;
     struct window_move moves[WINDOW_MOVES_MAX]; /* each applies to what the one before has made */
+    struct window_resume resume;                /* under the last version */
 };
 
 bool window_has_results(const struct window_results *results);
@@ -89,9 +98,12 @@ uint32_t window_naming_run(const struct window_note *note);
  * `version`. A move that has delivered no data is replaced. False: there is no room for it. */
 bool window_note_move(struct window_note *note, uint32_t version, enum window_part waiting);
 
-enum { WINDOW_NOTE_BYTES_MAX = 12 + 8 * WINDOW_MOVES_MAX + 4 + 2 * sizeof(struct window_results) };
+enum {
+    WINDOW_NOTE_BYTES_MAX = 12 + 8 * WINDOW_MOVES_MAX + 4 + 2 * sizeof(struct window_results) + 24
+};
 /* Returns its size. Only a note with moves has format 2, which releases up to 557dabd reject.
- * Release 1.0 rejects a move with a checksum, and format 3, which a window with a function has. */
+ * Release 1.0 rejects a move with a checksum, and format 3, which a window with a function has.
+ * Release 1.3 rejects `resume`, which only deliveries have that it cannot run. */
 size_t window_note_write(const struct window_note *note, uint8_t out[WINDOW_NOTE_BYTES_MAX]);
 /* INVALID: of a newer format, or none. */
 NODISCARD enum status window_note_read(struct bytes bytes, struct window_note *out);

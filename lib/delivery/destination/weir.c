@@ -4,6 +4,7 @@
 
 #include "base/address.h"
 #include "base/stream_name.h"
+#include "lib/delivery/destination/options.h"
 #include "lib/delivery/spec/usable.h"
 
 enum { WEIR_ADDRESSES_MAX = 16 }; /* as many as libweir takes */
@@ -39,11 +40,7 @@ static enum status check_secret(const struct target *target, struct error *error
                            "set WEIR_ENDPOINT_KEY to the access key's secret, without white space");
 }
 
-/* The first option that would change records, set them aside, or have no effect. NULL: there is none.
- *
- * The other cluster recognizes a repeated record by its position here, and takes every position below
- * its newest one as stored. So each record must become exactly one record, and none may be passed over. */
-static const char *option_that_changes_records(const struct spec *spec)
+const char *option_that_changes_records(const struct spec *spec, const char *const *allowed)
 {
     const struct {
         bool is_given;
@@ -77,7 +74,11 @@ static const char *option_that_changes_records(const struct spec *spec)
         {spec->copy_options[0] != '\0', "--copy-options"},
     };
     for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++) {
-        if (options[i].is_given) {
+        const char *const *name = allowed;
+        while (*name != NULL && strcmp(*name, options[i].name) != 0) {
+            name++;
+        }
+        if (options[i].is_given && *name == NULL) {
             return options[i].name;
         }
     }
@@ -99,7 +100,9 @@ static enum status check_forwarding(const struct spec *spec, struct error *error
             "--into must be a stream's name, of letters, digits, _, - and dots, not '%s'",
             spec->into);
     }
-    const char *option = option_that_changes_records(spec);
+    /* The other cluster recognizes a repeated record by its position here, and takes every position below
+     * its newest one as stored. So each record must become exactly one record, and none may be passed over. */
+    const char *option = option_that_changes_records(spec, (const char *const[]){NULL});
     if (option != NULL) {
         return error_set(error, STATUS_INVALID,
                          "another cluster gets every record as it is, so %s does not apply",

@@ -80,6 +80,7 @@ static const struct field fields[] = {
     TEXT(delimiter),
     TEXT(table),
     TEXT(into),
+    FLAG(as_messages),
     CHOICE("rotation", rotation, rotation_words),
     FLAG(no_ids),
     FLAG(envelopes),

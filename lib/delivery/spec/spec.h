@@ -123,6 +123,7 @@ struct spec {
     /* Of targets that take records and not objects. */
     char table[SPEC_TABLE_BYTES]; /* of a database; of a search service: the index */
     char into[SPEC_NAME_BYTES];   /* of another cluster: the stream */
+    bool as_messages;             /* it was created for a queue or a topic */
     enum spec_rotation rotation;
     bool no_ids;       /* documents get ids of the search service's own */
     bool envelopes;    /* to Splunk: the records are its events already */
@@ -224,6 +225,12 @@ NODISCARD enum status spec_parse(struct bytes body, struct spec *out, struct err
 static inline bool spec_uses_details(const struct spec *spec)
 {
     return spec->details || spec->metadata[0] != '\0';
+}
+
+/* Whether its records keep their partition keys, and each key its order. */
+static inline bool spec_keeps_keys(const struct spec *spec)
+{
+    return spec->into[0] != '\0' || spec->as_messages;
 }
 
 /* Whether it looks behind a registry's header. Without a registry, that is so if it needs JSON. */

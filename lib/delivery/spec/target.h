@@ -97,6 +97,8 @@ struct target_traits {
     bool manages_table;    /* workers create and alter the table, and replace its rows by keys */
     bool stages_in_backup; /* it loads files from the backup's store, and gets that store's keys */
     bool takes_api_keys; /* requests carry SigV4 if it has a region, or a secret alone as ApiKey */
+    /* Each record becomes a message of this cluster's queue or topic, whose name is `url`. */
+    enum { TARGET_NO_MESSAGES, TARGET_SENDS_MESSAGES, TARGET_PUBLISHES_MESSAGES } messages;
     /* Whether inferred columns are sure to get a further one when a new field has its first value. */
     enum {
         TARGET_ADDS_NO_COLUMNS,

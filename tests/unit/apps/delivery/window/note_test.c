@@ -68,6 +68,7 @@ TEST(a_full_note_takes_no_further_move)
     assert_false(window_note_move(&note, 50, WINDOW_ERRORS));
     (void)written_and_read(&note, 76);
     note.function = WINDOW_ANY_RESULTS;
+    note.resume.since_ms = 1;
     (void)written_and_read(&note, WINDOW_NOTE_BYTES_MAX);
 }
 
@@ -149,5 +150,19 @@ TEST(a_prepared_window_keeps_its_tag_until_a_restore)
         assert_int_equal(same.tag, tags[i]);
         assert_int_equal(same.run, run);
         assert_int_equal(window_naming_run(&restored), run + 10000);
+    }
+}
+
+TEST(how_far_a_window_is_holds_until_a_move_or_a_restore)
+{
+    struct window_note note = {.tag = window_tag(1, 7), .resume = {1000, UINT64_C(1) << 50, 2, 3}};
+    const struct window_note same = taken_over(&note, 1);
+    assert_memory_equal(&same.resume, &note.resume, sizeof(note.resume));
+    assert_int_equal(taken_over(&note, 10001).resume.since_ms, 0);
+    for (uint32_t version = 2; version < 4; version++) {
+        assert_true(window_note_move(&note, version, WINDOW_DATA));
+        assert_int_equal(note.resume.since_ms, 0);
+        note.resume = same.resume;
+        assert_int_equal(written_and_read(&note, 12 + 8 + 24).resume.part, 3);
     }
 }
