@@ -102,6 +102,9 @@ NODISCARD enum status tree_seek(struct tree *tree, const struct archive_goal *go
 /* The same for the first one that ends above `offset`. */
 NODISCARD enum status tree_find(struct tree *tree, uint64_t offset,
                                 const struct archive_entry **out);
+/* archive_head_note() for each of these whole, checked batches. */
+NODISCARD enum status tree_note_batches(struct archive_job *job, struct archive_head *head,
+                                        struct bytes batches);
 /* Adds a piece that is in the store, and uploads the pages that become full. */
 NODISCARD enum status tree_add(struct tree *tree, const struct archive_entry *piece);
 /* The same, with its batches. `before` is the tip that it continues. */

@@ -204,7 +204,45 @@ static uint64_t next_piece(const struct salvage *s, const struct copy *copy)
     return end;
 }
 
-/* A page saves reading its pieces. */
+/* The head that was written with a piece has the BASE, the FLOOR and the producers up to its end. */
+static enum status note_head_of(struct salvage *s, const struct archive_object *piece)
+{
+    struct archive_job *job = s->job;
+    const struct archive_name name = archive_name_of(job->row.shard, ARCHIVE_HEAD, piece);
+    AUTO(buf_release) struct buf body = {0};
+    AUTO(tree_free) struct tree *tree = NULL;
+    enum status status = tree_open(job, &(struct archive_object){0}, false, &tree);
+    if (status == STATUS_OK) {
+        status =
+            job->io->get(job->io->context, name.text, 0, ARCHIVE_FETCH_BYTES, &body, &job->error);
+    }
+    if (status == STATUS_OK) {
+        status = job_fail(job, archive_head_decode(buf_bytes(&body), &tree->head), name.text);
+    }
+    if (status == STATUS_OK && tree->head.shard == job->row.shard &&
+        tree->head.tip.end == piece->end) {
+        buf_release(&s->head->producers);
+        s->head->producers = tree->head.producers;
+        s->head->tip = tree->head.tip;
+        tree->head.producers = (struct buf){0};
+    }
+    return job_is_damage(status) ? STATUS_OK : status;
+}
+
+/* Without such a head, only the piece can tell. A restore that lacks the BASE would begin at its cut. */
+static enum status note_batches_of(struct salvage *s, const struct archive_entry *piece)
+{
+    if (piece->object.end <= s->head->tip.end) {
+        return STATUS_OK;
+    }
+    AUTO(buf_release) struct buf body = {0};
+    enum status status = job_get_object(s->job, ARCHIVE_PIECE, &piece->object, false, &body);
+    return status == STATUS_OK
+               ? tree_note_batches(s->job, s->head, bytes_of(body.data, piece->batch_bytes))
+               : status;
+}
+
+/* A page saves reading its pieces, as far as a head tells what is in them. */
 static enum status take_page(struct salvage *s, struct copy *copy, struct bytes body,
                              uint64_t until)
 {
@@ -213,6 +251,10 @@ static enum status take_page(struct salvage *s, struct copy *copy, struct bytes 
         return STATUS_OK;
     }
     enum status status = upload(s);
+    const struct archive_object *last = &page->entries[page->count - 1].object;
+    if (status == STATUS_OK && last->end > s->head->tip.end && last->end <= until) {
+        status = note_head_of(s, last);
+    }
     for (uint32_t i = 0; i < page->count && status == STATUS_OK; i++) {
         const struct archive_object *piece = &page->entries[i].object;
         if (piece->end <= s->at || page->entries[i].batch_bytes == 0 ||
@@ -223,9 +265,15 @@ static enum status take_page(struct salvage *s, struct copy *copy, struct bytes 
             copy->next = piece->begin;
             break;
         }
-        if (begins_here(s, piece->begin, piece->end) && piece->end <= until) {
+        if (!begins_here(s, piece->begin, piece->end) || piece->end > until) {
+            continue;
+        }
+        status = note_batches_of(s, &page->entries[i]);
+        if (status == STATUS_OK) {
             status = salvage_keep(s, &page->entries[i]);
             s->at = piece->end;
+        } else if (job_is_damage(status)) {
+            status = STATUS_OK; /* like a missing one, it is filled batch by batch */
         }
     }
     return status;

@@ -66,7 +66,7 @@ struct salvage {
     struct copies copies;
     struct copy logs[ARCHIVE_REPLICAS]; /* zero: that replica is not asked */
     struct archive_head *head;          /* takes the producers of batches beyond its tip */
-    bool trusts_pages;                  /* a piece that a page lists is taken unread */
+    bool trusts_pages;                  /* a piece that a page lists is taken as it is */
     bool skips_own_line;
     struct archive_object committed; /* the damaged piece that the tree has for the range, if any */
     bool ends_with_lineage;          /* the tree shows that the range does */

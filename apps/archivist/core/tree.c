@@ -124,7 +124,8 @@ static enum status write_page(struct tree *tree, uint32_t level)
     return status;
 }
 
-static enum status note_producers(struct archive_head *head, struct bytes batches)
+enum status tree_note_batches(struct archive_job *job, struct archive_head *head,
+                              struct bytes batches)
 {
     enum status status = STATUS_OK;
     while (batches.size > 0 && status == STATUS_OK) {
@@ -133,7 +134,7 @@ static enum status note_producers(struct archive_head *head, struct bytes batche
         status = archive_head_note(head, &h, batches.data);
         batches = bytes_of(batches.data + batch_bytes(&h), batches.size - batch_bytes(&h));
     }
-    return status;
+    return job_fail(job, status, "the producers of a head");
 }
 
 enum status tree_add(struct tree *tree, const struct archive_entry *piece)
@@ -169,8 +170,7 @@ enum status tree_append(struct tree *tree, const struct archive_object *piece,
                                         .created_max_ms = chain->tip.created_max_ms,
                                         .epoch = chain->tip.epoch};
     enum status status =
-        job_fail(tree->job, note_producers(&tree->head, bytes_of(chain->batches.data, batch_bytes)),
-                 "the producers of a head");
+        tree_note_batches(tree->job, &tree->head, bytes_of(chain->batches.data, batch_bytes));
     return status == STATUS_OK ? tree_add(tree, &entry) : status;
 }
 

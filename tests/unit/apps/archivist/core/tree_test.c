@@ -3,6 +3,7 @@
 
 #include "apps/archivist/core/internal.h"
 #include "base/array.h"
+#include "base/sha256.h"
 #include "tests/support/test.h"
 
 enum { PIECE_MS = 1000, PIECE_BYTES = BATCH_HEADER_BYTES + SEAL_BYTES };
@@ -250,6 +251,129 @@ TEST(a_restore_lists_only_from_the_last_page_on)
     fill(&job, 0x1010);
     assert_int_equal(repair_extend(&job, UINT64_MAX, &(struct archive_packs){0}), STATUS_OK);
     assert_string_equal(listed_after.text, "0000000000000001/0/7/000000000f00");
+    empty_store();
+}
+
+/* ---- a store that has its pieces, too. An empty object is deleted ---- */
+
+static struct buf *stored_body(const char *name)
+{
+    for (size_t i = store.count; i > 0; i--) {
+        if (strcmp(store.objects[i - 1].name.text, name) == 0) {
+            return &store.objects[i - 1].body;
+        }
+    }
+    return NULL;
+}
+
+static enum status get_stored(void *context, const char *name, uint64_t from, uint64_t size,
+                              struct buf *out, struct error *error)
+{
+    (void)context, (void)error;
+    const struct buf *body = stored_body(name);
+    store.gets += strstr(name, ".piece") != NULL;
+    return body == NULL || body->size == 0
+               ? STATUS_NOT_FOUND
+               : buf_append(out, body->data + from, min_u64(size, body->size - from));
+}
+
+static enum status list_stored(void *context, const char *prefix, archive_visit *visit,
+                               void *visitor, struct error *error)
+{
+    (void)context, (void)error;
+    for (const struct stored *one = store.objects; one < store.objects + store.count; one++) {
+        if (one->body.size > 0 && strncmp(one->name.text, prefix, strlen(prefix)) == 0) {
+            assert_int_equal(visit(visitor, one->name.text, one->body.size), STATUS_OK);
+        }
+    }
+    return STATUS_OK;
+}
+
+static void forget_nothing(void *context, const char *name)
+{
+    (void)context, (void)name;
+}
+
+enum { REBUILT_PIECES = 600, OLD_BASE = 100, NEW_BASE = 400 }; /* two pages, and 88 pieces */
+
+/* Each piece is one batch. The BASE at offset N has the cut N - 50. */
+static void upload_with_bases(struct archive_job *job)
+{
+    for (uint64_t at = 0; at < REBUILT_PIECES; at++) {
+        AUTO(chain_release) struct chain chain = {.tip = job->row.tip};
+        const struct batch_slot slot = {
+            .shard = 7, .base_offset = at, .append_ms = 1, .epoch = 1, .prev_crc = chain.tip.crc};
+        uint8_t batch[BATCH_HEADER_BYTES + EPOCH_START_BYTES];
+        struct batch_header h;
+        if (at == OLD_BASE || at == NEW_BASE) {
+            batch_make_base(&(struct batch_base){.cut = at - 50, .directory = at - 1}, &slot, batch,
+                            &h);
+        } else {
+            batch_make_epoch_start(&(struct epoch_start){.epoch = 1}, &slot, batch, &h);
+        }
+        assert_int_equal(buf_append(&chain.batches, batch, batch_bytes(&h)), STATUS_OK);
+        chain_add(&chain, &h);
+        assert_int_equal(upload_piece(job, &chain), STATUS_OK);
+    }
+}
+
+/* Loses the heads that end at `lost_from` or later, and damages the piece at `damaged` unless that is
+ * 0. Returns the cut that a restore gets; store.gets is then the number of pieces read. */
+static uint64_t rebuilt_cut(uint64_t lost_from, bool has_mark, uint64_t damaged)
+{
+    const struct archive_io io = {.put = put,
+                                  .get = get_stored,
+                                  .list = list_stored,
+                                  .forget = forget_nothing,
+                                  .change = change_row};
+    empty_store();
+    store.row =
+        (struct archive_row){.shard = 7, .state = ARCHIVE_ACTIVE, .lease = 1, .chain_ms = 1};
+    struct archive_job job = {.io = &io,
+                              .view.line = 1,
+                              .row = store.row,
+                              .tenure = &(struct archive_tenure){.line = 1, .lease = 1}};
+    upload_with_bases(&job);
+    struct archive_object marked = {0};
+    for (struct stored *one = store.objects; one < store.objects + store.count; one++) {
+        struct archive_object object;
+        enum archive_kind kind;
+        assert_true(archive_name_parse(one->name.text, 7, &kind, &object));
+        if (kind == ARCHIVE_HEAD && object.end >= lost_from) {
+            one->body.size = 0;
+        } else if (kind == ARCHIVE_HEAD && object.end == 200 && has_mark) {
+            marked = object;
+            marked.bytes = one->body.size;
+            sha256_of(buf_bytes(&one->body), marked.hash);
+        } else if (kind == ARCHIVE_PIECE && object.begin == damaged && damaged != 0) {
+            one->body.data[one->body.size - 1] ^= 1; /* in its index */
+        }
+    }
+    store.row.state = ARCHIVE_RESTORING;
+    store.row.mark.head = marked;
+    job.row = store.row;
+    store.gets = 0;
+    assert_int_equal(repair_tree(&job, &(struct archive_packs){0}), STATUS_OK);
+    assert_int_equal(job.row.range_count, 0);
+    assert_int_equal(job.row.tip.pieces, REBUILT_PIECES);
+
+    AUTO(tree_free) struct tree *tree = NULL;
+    struct batch_header h;
+    assert_int_equal(tree_open(&job, &job.row.head, false, &tree), STATUS_OK);
+    return batch_header_decode(buf_bytes(&tree->head.producers), &h) == STATUS_OK
+               ? batch_base_of(&h).cut
+               : 0;
+}
+
+TEST(a_head_that_is_rebuilt_from_pages_has_the_newest_base)
+{
+    for (int has_mark = 0; has_mark <= 1; has_mark++) {
+        assert_int_equal(rebuilt_cut(REBUILT_PIECES, has_mark, 0), NEW_BASE - 50);
+        assert_int_equal(store.gets, REBUILT_PIECES - 512); /* older heads tell of the rest */
+        assert_int_equal(rebuilt_cut(201, has_mark, 0), NEW_BASE - 50);
+        assert_int_equal(store.gets, REBUILT_PIECES - (has_mark ? 200 : 0));
+        assert_int_equal(rebuilt_cut(201, has_mark, NEW_BASE), NEW_BASE - 50);
+    }
     empty_store();
 }
 
