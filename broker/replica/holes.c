@@ -77,12 +77,13 @@ static void truncate_at_hole(struct replica *r, uint64_t now_ms, struct replica_
     leader_begin_epoch(r, now_ms, out);
 }
 
-/* What somebody trimmed was committed, so every leader has it, or had; we may drop it, too. */
+/* What somebody trimmed was committed, so every leader has it, or had; we may drop it, too. The batch
+ * that ends there may itself be the damaged one. */
 void holes_drop_below(struct replica *r, uint64_t log_start, struct replica_effects *out)
 {
     struct log_point point;
     if (log_start <= r->holes.begin || log_start > r->last.end ||
-        replica_point_at(r, log_start, &point) != STATUS_OK) {
+        replica_point_at(r, log_start, &point) == STATUS_NOT_FOUND) {
         return;
     }
     if (log_start > r->commit) {

@@ -211,6 +211,21 @@ TEST_IN(hosts_start, hosts_stop, a_leader_drops_a_hole_that_another_voter_has_dr
     assert_int_equal(view_of(&A).holes.begin, 4);
 }
 
+/* Nobody can repair it, so the shard would never be led again. */
+TEST_IN(hosts_start, hosts_stop, a_new_leader_drops_a_hole_that_ends_where_another_voter_begins)
+{
+    granted_with_a_hole(0);
+    A.unreadable = 8;
+    (void)step(&A, (struct replica_input){.type = REPLICA_ABSENT,
+                                          .from = B.id,
+                                          .epoch = 3,
+                                          .offset = 7,
+                                          .log_start = 8,
+                                          .gone = true});
+    assert_int_equal(view_of(&A).log_start, 8);
+    assert_false(view_of(&A).filling);
+}
+
 /* No put may come that would wake it. */
 TEST_IN(hosts_start, hosts_stop, who_waits_for_a_hole_is_woken_when_it_is_dropped)
 {
