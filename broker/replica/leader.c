@@ -157,7 +157,7 @@ enum status leader_on_retain(struct replica *r, const struct replica_input *in,
     if (status != STATUS_OK) {
         return status == STATUS_NOT_FOUND ? STATUS_INVALID : STATUS_BUSY; /* to be repaired first */
     }
-    if (r->seal_end != 0 && in->offset >= replica_kept_seal_end(r)) {
+    if (r->seal_end != 0 && in->offset >= replica_kept_seal_end(r) && !MUTANT(TRIMS_LAST_SEAL)) {
         return STATUS_SEALED;
     }
     if (in->offset == r->commit && (r->has_ordinals || !r->open) && !MUTANT(TRIMS_LAST_ORDINAL)) {

@@ -42,6 +42,7 @@ enum replica_mutant {
     MUTANT_REFERRAL_UNVERIFIED = 69,         /* R11: serves its own log up to a leader's commit */
     MUTANT_TIP_OF_PROMISED = 71,             /* who has promised more says that it follows */
     MUTANT_TRIMS_LAST_ORDINAL = 160,         /* R18: drops the last committed batch of a topic */
+    MUTANT_TRIMS_LAST_SEAL = 169,            /* R19: drops a SEAL that no later one repeats */
 };
 
 #define MUTANT(name) MUTANT_IS(MUTANT_##name)

@@ -343,6 +343,20 @@ static bool clock_is_confirmed(const struct world *w, const struct broker *b,
     return MUTANT(RETENTION_BY_ONE_CLOCK);
 }
 
+/* As after a pass of compaction: it drops all that R19 allows, and may repeat the SEAL. */
+static void retain_behind_seal(struct world *w, struct broker *b, uint32_t shard, uint64_t keep)
+{
+    const struct log *live = &b->replica[shard].live;
+    enum status status = STATUS_SEALED;
+    for (uint32_t i = live->count; i-- > 0 && status == STATUS_SEALED;) {
+        struct replica_input in = {.type = REPLICA_RETAIN, .offset = live->batch[i].core.base};
+        status = in.offset < keep ? broker_step(w, b, shard, &in, NULL) : status;
+    }
+    if (b->up && chance(w, 500)) {
+        broker_append_seal(w, b, shard);
+    }
+}
+
 /* Drops what all voters have, or what is committed: the leader's retention is over. */
 void broker_retain(struct world *w, struct broker *b, uint32_t shard)
 {
@@ -359,6 +373,10 @@ void broker_retain(struct world *w, struct broker *b, uint32_t shard)
     }
     if (!clock_is_confirmed(w, b, &view)) {
         SEEN(w, RETENTION_UNCONFIRMED);
+        return;
+    }
+    if (view.open && view.sealed && w->plan.keep_ms == 0) {
+        retain_behind_seal(w, b, shard, keep);
         return;
     }
     struct replica_input in = {.type = REPLICA_RETAIN};

@@ -196,6 +196,14 @@ void check_drop(struct world *w, struct broker *b, uint32_t shard)
 /* Nothing is dropped before its time: by the true clock, less what clocks may be apart. */
 void check_trim(struct world *w, struct broker *b, uint32_t shard, uint64_t end)
 {
+    const struct log *truth = &w->truth[shard].log;
+    bool keeps_seal = committed_seal(w, shard) == 0;
+    for (uint32_t i = truth->count; !keeps_seal && i-- > 0 && truth->batch[i].core.base >= end;) {
+        keeps_seal = (truth->batch[i].core.flags & REPLICA_BATCH_SEAL) != 0;
+    }
+    if (!keeps_seal) {
+        violated(w, "R19: broker %u drops the last SEAL of shard %u", b->id, shard);
+    }
     const struct log *live = &b->replica[shard].live;
     uint32_t at = log_find_base(live, end);
     if (at == 0 || at > live->count) {
@@ -297,11 +305,12 @@ uint64_t committed_seal(const struct world *w, uint32_t shard)
     return w->seal_end[shard];
 }
 
-/* What is told of a shard's end is true for good. */
+/* What is told of a shard's end is true for good: a committed SEAL, perhaps a repeated one. */
 void check_sealed(struct world *w, struct broker *b, uint32_t shard, uint64_t end)
 {
     w->count.seals++;
-    if (committed_seal(w, shard) != end) {
+    const struct batch *seal = log_batch_ending(&w->truth[shard].log, end);
+    if (seal == NULL || (seal->core.flags & REPLICA_BATCH_SEAL) == 0) {
         violated(w, "seal: broker %u tells that shard %u ends at %llu; the committed seal is %llu",
                  b->id, shard, (unsigned long long)end,
                  (unsigned long long)committed_seal(w, shard));
@@ -341,9 +350,6 @@ static void check_behind_seal(struct world *w, uint32_t shard, const struct repl
     if (seal != 0 && (c->base + c->count > seal) && (c->flags & REPLICA_BATCH_CONTROL) == 0) {
         violated(w, "seal: the record at %llu of shard %u is committed behind its seal at %llu",
                  (unsigned long long)c->base, shard, (unsigned long long)seal);
-    }
-    if (seal != 0 && (c->flags & REPLICA_BATCH_SEAL) != 0 && c->base + c->count != seal) {
-        violated(w, "seal: shard %u has a second seal", shard);
     }
 }
 

@@ -234,7 +234,7 @@ static void start_epoch(struct world *w, struct broker *b, uint32_t shard, uint3
     nemesis_on_lead(w, b, shard);
 }
 
-static void append_seal(struct world *w, struct broker *b, uint32_t shard)
+void broker_append_seal(struct world *w, struct broker *b, uint32_t shard)
 {
     struct replica_slot slot;
     if (replica_slot(b->replica[shard].core, &slot) == STATUS_OK) {
@@ -366,7 +366,7 @@ void broker_carry_out(struct world *w, struct broker *b, uint32_t shard,
         start_epoch(w, b, shard, e->epoch);
         return;
     case REPLICA_DO_SEAL:
-        append_seal(w, b, shard);
+        broker_append_seal(w, b, shard);
         return;
     case REPLICA_DO_SEALED:
         carry_sealed(w, b, shard, e->end);

@@ -66,7 +66,7 @@ void broker_recover(struct world *w, struct broker *b, uint32_t shard)
             history = grow(history, &capacity, count + 1, sizeof *history);
             history[count++] = (struct epoch_pair){.epoch = epoch, .start = batch->base};
         }
-        if ((batch->flags & REPLICA_BATCH_SEAL) != 0) {
+        if ((batch->flags & REPLICA_BATCH_SEAL) != 0 && seal_end == 0) {
             seal_end = batch->base + batch->count;
         }
     }

@@ -508,6 +508,7 @@ void broker_recover(struct world *w, struct broker *b, uint32_t shard);
 void broker_retain(struct world *w, struct broker *b, uint32_t shard);
 /* One request to close the shard. */
 void broker_seal(struct world *w, uint32_t shard);
+void broker_append_seal(struct world *w, struct broker *b, uint32_t shard);
 /* Feeds one input and carries out what the core asks for. */
 enum status broker_step(struct world *w, struct broker *b, uint32_t shard, struct replica_input *in,
                         const struct batch *batches);
