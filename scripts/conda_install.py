@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Installs packages of conda-forge into one prefix, for scripts/setup-full. Debian has no conda client, so this uses conda's library
+"""Installs packages of conda-forge into one prefix, for scripts/conda-install. Debian has no conda client, so this uses conda's library
 py-rattler. Exits with 3, and prints why, if conda-forge has no such packages for this platform.
 
 usage: conda_install.py PREFIX CACHE NAME==VERSION..."""
