@@ -14,6 +14,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import tomllib
 import zipfile
 from pathlib import Path
 
@@ -150,11 +151,12 @@ def write_wheel(root: Path, version: str, out: Path) -> None:
     project = "weir" if has_programs else "weir_client"
     summary = ", and Kinesis, SQS, SNS and Firehose on your own machine with a pytest fixture" if has_programs else ""
     tag, info = f"py3-none-{platform_tag(root)}", f"{project}-{version}.dist-info"
+    python = tomllib.loads((TREE / "pyproject.toml").read_text())["project"]["requires-python"]
     parts = [*(("weir", TREE / "client/python/weir", pattern) for pattern in ("*.py", "*.pyi", "py.typed")),
              *(("weir", root, pattern) for pattern in ("*.so", "bin/*", "lib/weir/*", "lib/python/*")), (info, root, "licenses/**/*")]
     files = {f"{folder}/{path.relative_to(base)}": path.read_bytes()
              for folder, base, pattern in parts for path in sorted(base.glob(pattern)) if path.is_file()}
-    files[f"{info}/METADATA"] = (f"Metadata-Version: 2.1\nName: {project.replace('_', '-')}\nVersion: {version}\nRequires-Python: >=3.9\n"
+    files[f"{info}/METADATA"] = (f"Metadata-Version: 2.1\nName: {project.replace('_', '-')}\nVersion: {version}\nRequires-Python: {python}\n"
                                  f"Summary: Weir's client{summary}\n"
                                  "License: Apache-2.0; see licenses/NOTICE for the bundled libraries\n").encode()
     files[f"{info}/WHEEL"] = f"Wheel-Version: 1.0\nGenerator: weir\nRoot-Is-Purelib: false\nTag: {tag}\n".encode()

@@ -1,6 +1,6 @@
 # weir._native, the extension module of the wheel. It is built only where Python's headers are, and no program needs it.
 if(SKBUILD) # pip's own Python, which pkg-config may not know
-    find_package(Python 3.9 COMPONENTS Interpreter Development.Module)
+    find_package(Python COMPONENTS Interpreter Development.Module)
     if(NOT Python_FOUND)
         weir_missing("Python's headers")
     endif()

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The console by keyboard and screen reader, in both themes, and at 200% zoom.
 
 usage: accessibility.py --bin DIR [--only NAME]"""

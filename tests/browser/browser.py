@@ -1,6 +1,6 @@
 """Debian's headless Chromium as a user of the console, who finds elements by role and name.
 
-Programs that import this run with /usr/bin/python3, which has Debian's Selenium, and call alone() first."""
+Programs that import this call alone() first."""
 import contextlib
 import functools
 import os
@@ -11,15 +11,14 @@ import tempfile
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.append(os.path.join(HERE, "..", "integration"))
 
-from cluster import Failed, expect, fail_all, need_program, not_installed, patient, wait_until  # noqa: E402
+from cluster import Failed, expect, need_program, patient, wait_until, with_modules  # noqa: E402
 
-try:
-    from selenium import webdriver
-    from selenium.common import exceptions
-    from selenium.webdriver import Keys
-    from selenium.webdriver.chrome.service import Service
-except ImportError:
-    sys.exit(fail_all("setup", not_installed("python3-selenium", "--tests")))
+with_modules(["selenium"], ["selenium"])
+
+from selenium import webdriver  # noqa: E402
+from selenium.common import exceptions  # noqa: E402
+from selenium.webdriver import Keys  # noqa: E402
+from selenium.webdriver.chrome.service import Service  # noqa: E402
 
 FLAGS = ("--headless", "--disable-gpu", "--disable-dev-shm-usage", "--disable-extensions", "--hide-scrollbars", "--lang=en-US",
          "--no-sandbox",  # it cannot start as root, and the pages are our own

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What the console costs a browser. Sizes and counts are checked. Times are only printed. tests/bench/console
 uses these measures on a large cluster, and runs hour_of_tailing().
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Whatever users store stays text in the console, also without the content security policy, and users see only what they may.
 
 usage: contents.py --bin DIR [--only NAME]"""

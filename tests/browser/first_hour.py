@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A new user's first hour in the console: sign in by link, create, put, tail, split, search, query and deliver.
 
 usage: first_hour.py --bin DIR"""

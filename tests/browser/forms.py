@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The console's forms change the cluster as they say, and keep their input when the cluster rejects it.
 
 usage: forms.py --bin DIR [--only NAME]"""

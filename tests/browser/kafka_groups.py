@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The console shows and changes a Kafka group like any other consumer, beside an application of the same name. It also shows a
 record's key and headers, and decodes a value behind a registry's header.
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The console's map shows what reads from what, and its link leads to a manual that can be searched.
 
 usage: map_and_manual.py --bin DIR"""

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The console tells the truth: its figures agree with what was put, and in an outage it says what weirctl health says.
 
 usage: outages.py --bin DIR [--only NAME]"""

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The console searches rejected records, tries them again and dismisses them.
 
 usage: rejected.py --bin DIR"""

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """People sign in to the console in Chromium, through a real OpenID Connect provider.
 
 usage: sign_on.py --bin DIR"""

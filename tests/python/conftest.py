@@ -1,4 +1,4 @@
-"""Tests of the Python client, from an installed wheel. They run on any Python from 3.9 on that has pytest and boto3."""
+"""Tests of the Python client, from an installed wheel. They run on any Python from 3.14 on that has pytest and boto3."""
 import contextlib
 import os
 import subprocess

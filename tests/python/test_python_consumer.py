@@ -1,6 +1,5 @@
 """Leases and checkpoints."""
 import contextlib
-import sys
 import threading
 
 import pytest
@@ -153,7 +152,6 @@ def test_a_worker_whose_name_is_taken_ends(client, stream):
     assert len(lost) == 1
 
 
-@pytest.mark.skipif(sys.version_info < (3, 11), reason="the modules of tests/integration need Python 3.11")
 def test_a_lag_in_the_archive_is_an_upper_bound(bin_dir, monkeypatch):
     from archived import archived
 

@@ -58,7 +58,8 @@ def test_renewals_change_only_certificates(office):
         office.type("membership", "Rotating certificates", day)
         assert {path.suffix for path in office.changed_since(before)} == {".crt", ".key"}
         assert office.out / "authority/ca.key" not in office.changed_since(before)
-        office.run("openssl verify -CAfile former.crt root*/etc/weir/*-?.crt weir-cluster/client/admin.crt", day + 300)
+        # Python is that strict since 3.13.
+        office.run("openssl verify -x509_strict -CAfile former.crt root*/etc/weir/*-?.crt weir-cluster/client/admin.crt", day + 300)
 
 
 @pytest.mark.parametrize("is_of_earlier_release", [False, True])
