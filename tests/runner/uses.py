@@ -17,6 +17,7 @@ class Scripts:
             parts = name.replace("/__init__", "").split("/")
             for start in range(len(parts)):
                 self.by_ending.setdefault("/".join(parts[start:]), set()).add(name)
+        self.mentioning: dict[str, set[str]] = {}
         self.uses = {name: self.used_by(name) for name in texts}
 
     def used_by(self, name: str) -> set[str]:
@@ -44,4 +45,6 @@ class Scripts:
         return found
 
     def mention(self, names: set[str], pattern: str) -> bool:
-        return any(re.search(pattern, self.texts[name]) for name in names)
+        if pattern not in self.mentioning:
+            self.mentioning[pattern] = {name for name, text in self.texts.items() if re.search(pattern, text)}
+        return not names.isdisjoint(self.mentioning[pattern])
