@@ -8,7 +8,7 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from cluster import TREE, VENV, need_program, wait_until
+from cluster import TREE, need_program, wait_until
 
 RABBITMQ_VERSION, NATS_VERSION = "4.2.5", "2.15.3"  # the newest that builds with the Go of scripts/setup --full
 TOOLS = Path(TREE, "build", "tools").resolve()
@@ -16,8 +16,7 @@ RABBITMQ, NATS = TOOLS / f"rabbitmq-{RABBITMQ_VERSION}", TOOLS / f"nats-{NATS_VE
 
 
 def conda_install(prefix, package):
-    subprocess.run([f"{VENV}/bin/python", f"{TREE}/scripts/conda_install.py", prefix, TOOLS / "cache" / "conda", package],
-                   env=dict(os.environ, PYTHONPATH=str(TOOLS / "rattler")), check=True)
+    subprocess.run([f"{TREE}/scripts/conda-install", prefix, package], check=True)
 
 
 def is_listening(port):
