@@ -1,9 +1,12 @@
-cmake_minimum_required(VERSION 3.24)
+include(scripts/cmake/version.cmake)
+cmake_minimum_required(VERSION 4.4)
 option(WEIR_CLIENT_ONLY "Build only libweir, which needs fewer libraries" OFF)
 option(WEIR_CONSOLE "Build the web console, which needs esbuild and JavaScript libraries" ON)
 include(scripts/cmake/missing.cmake)
+include(scripts/cmake/compiler.cmake)
 
 project(weir VERSION 2.0.0 DESCRIPTION "A distributed stream store" LANGUAGES C)
+weir_check_compiler()
 
 set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)

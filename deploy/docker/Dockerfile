@@ -5,7 +5,7 @@
 #
 # BASE      what all stages stand on: Debian 12 or 13, the release or a slim variant of it
 # PACKAGES  a folder of the build context with Weir's Debian packages for that release (build/release/packages,
-#           which scripts/packages makes); empty: they are built from the sources here
+#           which scripts/packages makes); empty: they are built from the sources here, with conda-forge's GCC and CMake
 # WEIR_COMMIT  for --version, if they are: $(git rev-parse HEAD)
 ARG BASE=debian:bookworm-slim
 

@@ -1,5 +1,5 @@
 # cmake -DSOURCE=TREE -DOUT=FILE -P commit.cmake: writes the tree's commit as C (base/build.h). An unchanged file is not touched.
-cmake_minimum_required(VERSION 3.24)
+cmake_minimum_required(VERSION 4.4)
 
 set(commit "$Format:%H$") # git archive fills this in
 if(NOT "$ENV{WEIR_COMMIT}" STREQUAL "")

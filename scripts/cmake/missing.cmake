@@ -16,12 +16,3 @@ function(weir_missing what)
     string(REPLACE "\n" "\n " advice "\n${advice}") # CMake does not wrap indented lines
     message(FATAL_ERROR "Missing or too old: ${what}.${advice}")
 endfunction()
-
-# pip's users may have no compiler, and project() would not say how to get one.
-if(SKBUILD AND NOT CMAKE_C_COMPILER)
-    string(REGEX MATCH "^[^ ]+" wanted_compiler "$ENV{CC} ") # scikit-build-core sets it to the one that built Python
-    find_program(any_compiler NAMES ${wanted_compiler} cc gcc clang NO_CACHE)
-    if(NOT any_compiler)
-        weir_missing("a C compiler")
-    endif()
-endif()

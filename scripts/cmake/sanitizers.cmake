@@ -13,4 +13,6 @@ if(SANITIZE AND CMAKE_C_COMPILER_ID STREQUAL "GNU")
     # What the instrumentation hides from gcc's flow analysis it reports as a fault; the plain builds
     # keep these warnings.
     add_compile_options(-Wno-restrict -Wno-maybe-uninitialized -Wno-format-truncation -Wno-stringop-overflow)
+    # The system's runtime libraries may be those of an older GCC.
+    add_link_options(-static-libasan -static-libubsan -static-libtsan)
 endif()

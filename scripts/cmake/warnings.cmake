@@ -1,11 +1,11 @@
 # Warnings are errors only in development: a user's newer compiler must not stop the build. The preset `release` serves both the
 # quickstart and tests/run, so it asks for TESTED.
 string(COMPARE EQUAL "${WEIR_TESTS}" ON for_tests)
-set(WEIR_WERROR ${for_tests} CACHE STRING "Warnings are errors: ON, OFF, or TESTED (with the default compiler of Debian 12 or 13 on x86-64)")
+set(WEIR_WERROR ${for_tests} CACHE STRING "Warnings are errors: ON, OFF, or TESTED (with GCC 16 for Debian 12 or 13 on x86-64)")
 cmake_host_system_information(RESULT system QUERY DISTRIB_ID DISTRIB_VERSION_ID)
 set(werror)
 if(WEIR_WERROR AND (NOT WEIR_WERROR STREQUAL "TESTED" OR
-        "${system} ${CMAKE_SYSTEM_PROCESSOR} ${CMAKE_C_COMPILER}" MATCHES "^debian;1[23] x86_64 (/usr)?/bin/g?cc$"))
+        "${system} ${CMAKE_SYSTEM_PROCESSOR} ${CMAKE_C_COMPILER_ID} ${CMAKE_C_COMPILER_VERSION}" MATCHES "^debian;1[23] x86_64 GNU 16\\."))
     set(werror -Werror)
 endif()
 
@@ -18,11 +18,9 @@ target_compile_options(warnings INTERFACE
     -Wswitch-enum -Wdate-time
     # Clang would also find the casts inside the macros that protobuf-c generates.
     $<$<C_COMPILER_ID:GNU>:-Wcast-qual -Wlogical-op -Wduplicated-cond -Wduplicated-branches>
-    $<$<C_COMPILER_ID:Clang>:-Wcomma -Wunreachable-code-aggressive>)
-# Constants are enumerators here, and in C those are ints.
-if(CMAKE_C_COMPILER_ID STREQUAL "Clang" AND CMAKE_C_COMPILER_VERSION VERSION_GREATER_EQUAL 15)
-    target_compile_options(warnings INTERFACE -Wno-enum-float-conversion)
-endif()
+    $<$<C_COMPILER_ID:Clang>:-Wunreachable-code-aggressive>
+    # Constants are enumerators here, and in C those are ints.
+    $<$<C_COMPILER_ID:Clang>:-Wno-enum-float-conversion>)
 
 # Hardening, and what libuv's casts expect.
 add_compile_options(-fno-strict-aliasing -fstack-protector-strong -fstack-clash-protection)

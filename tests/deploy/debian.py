@@ -50,11 +50,11 @@ def lock(name):
         yield
 
 
-def mirror():
-    """Where this machine has its own release from."""
+def mirror(suffix=""):
+    """Where this machine has its own release from, or a suite of it such as "-security"."""
     targets = run("apt-get", "indextargets", "--format", "$(REPO_URI) $(RELEASE) $(COMPONENT)", "Created-By: Packages").stdout
-    found = next((line.split()[0] for line in targets.splitlines() if line.split()[1:] == [release(), "main"]), None)
-    expect(found, f"apt has no source of {release()} main here: run apt-get update")
+    found = next((line.split()[0] for line in targets.splitlines() if line.split()[1:] == [release() + suffix, "main"]), None)
+    expect(found, f"apt has no source of {release()}{suffix} main here: run apt-get update")
     return found
 
 

@@ -12,13 +12,13 @@ from pathlib import Path
 
 TREE = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(TREE / "tests/integration"))
-from cluster import Failed, Skipped, run_all  # noqa: E402
+from cluster import Failed, run_all  # noqa: E402
 
 CONFIGURATION = "Checks: '-*,clang-analyzer-core.*,bugprone-macro-parentheses'\nWarningsAsErrors: '*'\nHeaderFilterRegex: '.*'\n"
 SAMPLE = {
     ".gitignore": "/build/\n__pycache__/\n",
     ".clang-tidy": CONFIGURATION,
-    "CMakeLists.txt": "cmake_minimum_required(VERSION 3.24)\nproject(sample C)\nset(CMAKE_EXPORT_COMPILE_COMMANDS ON)\n"
+    "CMakeLists.txt": "cmake_minimum_required(VERSION 4.4)\nproject(sample C)\nset(CMAKE_EXPORT_COMPILE_COMMANDS ON)\n"
                       "configure_file(lib/made.in made.h)\ninclude_directories(. ${CMAKE_BINARY_DIR})\nadd_library(sample lib/a.c lib/b.c)\n",
     "scripts/lint.txt": "",
     "scripts/cppcheck.txt": "// none\n",
@@ -61,8 +61,6 @@ class Sample:
     def expect(self, command, status, *texts, **environment):
         result = subprocess.run(command.split(), cwd=self.root, env={**self.environment, **environment}, text=True,
                                 stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-        if result.stdout.startswith("skipped clang-tidy: "):
-            raise Skipped(result.stdout.splitlines()[0].partition(": ")[2])
         if result.returncode != status or not all(text in result.stdout for text in texts):
             raise Failed(f"{command}: expected status {status} and {texts}, got {result.returncode}:\n{result.stdout}")
 
