@@ -6,6 +6,7 @@
 
 #include "base/cleanup.h"
 #include "client/admin/admin.h"
+#include "client/admin/stream_details.h"
 #include "client/admin/stream_history.h"
 #include "client/admin/stream_key.h"
 #include "client/handle/result.h"
@@ -119,6 +120,30 @@ enum weir_status weir_stream_settings_cached(struct weir_client *client, const c
     struct asking a = {{.stream = admin_text(name), .prepare = fill, .arena = result_arena(result)},
                        result};
     return result_give(result, broker_calls_run(client, &a.calls, timeout_ms, error), out, error);
+}
+
+struct stream_visit {
+    struct broker_calls calls;
+    admin_stream_visitor *visit;
+    void *context;
+};
+
+static enum status visit_stream(struct broker_calls *all, const struct cluster *cluster,
+                                const struct route_stream *stream, struct error *error)
+{
+    (void)cluster;
+    (void)error;
+    const struct stream_visit *v = CONTAINER_OF(all, struct stream_visit, calls);
+    v->visit(v->context, stream->retention_hours, stream->attributes);
+    return STATUS_OK;
+}
+
+enum weir_status admin_stream_visit_cached(struct weir_client *client, const char *name,
+                                           uint32_t timeout_ms, admin_stream_visitor *visit,
+                                           void *context)
+{
+    struct stream_visit v = {{.stream = admin_text(name), .prepare = visit_stream}, visit, context};
+    return broker_calls_run(client, &v.calls, timeout_ms, NULL);
 }
 
 enum weir_status admin_has_grown_cached(struct weir_client *client, const char *name,

@@ -11,6 +11,14 @@ const Weir__StreamAttributes *admin_stream_attributes(const struct weir_stream *
  * `status_known`, in Unix milliseconds. 0: there is none. */
 uint64_t admin_stream_deleted_ms(const struct weir_stream *stream);
 
+/* Calls `visit` once, on the client's loop, with what it may only borrow; or fails as
+ * weir_stream_settings_cached() does. It copies nothing, however many shards there are. */
+typedef void admin_stream_visitor(void *context, uint32_t retention_hours,
+                                  const Weir__StreamAttributes *stream);
+enum weir_status admin_stream_visit_cached(struct weir_client *client, const char *name,
+                                           uint32_t timeout_ms, admin_stream_visitor *visit,
+                                           void *context);
+
 /* Sends a change that has its kind. As weir_stream_change(). */
 enum weir_status admin_stream_set(struct weir_client *client, const char *name,
                                   Weir__StreamControl *body, bool no_wait, uint32_t timeout_ms,

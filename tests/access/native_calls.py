@@ -29,10 +29,9 @@ def look(rules, *entries, **more):
 def streams():
     yield change("kinesis_CreateStream new_stream", "weir stream create {new_stream}", "weirctl stream create {new_stream}", "POST /streams name={new_stream}")
     yield change("kinesis_DeleteStream stream", "weir stream delete {stream}", "weirctl stream delete {stream}", "DELETE /streams/{stream}")
-    yield change("kinesis_IncreaseStreamRetentionPeriod stream", "weirctl stream retention {stream} 48h", "PUT /streams/{stream}/retention retention=48h")
+    yield change("kinesis_IncreaseStreamRetentionPeriod stream", "weirctl stream retention {stream} 48h")
     yield change("kinesis_DecreaseStreamRetentionPeriod stream", "weirctl stream retention {stream} 24h", given="weirctl stream retention {stream} 48h")
-    yield change("kinesis_DecreaseStreamRetentionPeriod stream", by_size := "weirctl stream retention-size {stream} 1GiB",
-                 "PUT /streams/{stream}/retention-size size=1GiB", is_released=False)
+    yield change("kinesis_DecreaseStreamRetentionPeriod stream", by_size := "weirctl stream retention-size {stream} 1GiB", is_released=False)
     yield change("kinesis_IncreaseStreamRetentionPeriod stream", "weirctl stream retention-size {stream} 2GiB",
                  "weirctl stream retention-size {stream} none", given=by_size, is_released=False)
     yield change("kinesis_UpdateStreamMode stream", topic := "weirctl stream kafka {stream} on", "PUT /streams/{stream}/kafka state=on",
@@ -49,16 +48,18 @@ def streams():
     yield change("kinesis_UpdateShardCount stream", "weirctl stream reshard {stream} 2", "POST /streams/{stream}/reshard shards=2")
     yield change("kinesis_SplitShard stream", "weirctl shard split {stream} 0", "POST /streams/{stream}/split shard=0")
     yield change("kinesis_MergeShards plain", "weirctl shard merge {plain} 0 1", "POST /streams/{plain}/merge shard=0 neighbour=1")
-    yield change("kinesis_UpdateStreamMode stream", "weirctl stream mode {stream} on-demand", "PUT /streams/{stream}/mode mode=on-demand",
-                 "weirctl stream third-copy {stream} 5ms", "weirctl stream limits {stream} --write-records 7",
-                 "PUT /streams/{stream}/limits write_records=7")
+    yield change("kinesis_UpdateStreamMode stream", "weirctl stream mode {stream} on-demand",
+                 "weirctl stream third-copy {stream} 5ms", "weirctl stream limits {stream} --write-records 7")
     yield change("weir_LimitStream AFFECTED=stream", "weirctl stream limits {stream} --write-records 8", lookups="kinesis:ListShards", any_action=True)
-    yield change("kinesis_UpdateMaxRecordSize stream", "weirctl stream record-size {stream} 2MiB", "PUT /streams/{stream}/record-size size=2MiB")
-    yield change("kinesis_StartStreamEncryption plain", "weirctl stream encrypt {plain}", "PUT /streams/{plain}/encryption")
-    yield change("kinesis_StopStreamEncryption stream", "weirctl stream decrypt {stream} --key {stream.key}",
-                 "DELETE /streams/{stream}/encryption key={stream.key}")
+    yield change("kinesis_UpdateMaxRecordSize stream", "weirctl stream record-size {stream} 2MiB")
+    yield change("kinesis_StartStreamEncryption plain", "weirctl stream encrypt {plain}")
+    yield change("kinesis_StopStreamEncryption stream", "weirctl stream decrypt {stream} --key {stream.key}")
     yield change("kinesis_EnableEnhancedMonitoring stream", monitor := "weirctl stream monitor {stream} ALL")
     yield change("kinesis_DisableEnhancedMonitoring stream", "weirctl stream unmonitor {stream} ALL", given=monitor)
+    for rule, name, setting in (("IncreaseStreamRetentionPeriod", "stream", "retention=48h"), ("UpdateMaxRecordSize", "stream", "record-size=2MiB"),
+                                ("StartStreamEncryption", "plain", "encryption=alias/aws/kinesis"), ("StopStreamEncryption", "stream", "encryption=none")):
+        yield change(f"kinesis_{rule} {name}", f"weirctl stream update {{{name}}} --{setting}", f"PUT /streams/{{{name}}} {setting.replace('-', '_')}",
+                     is_released=False)
     yield change("kinesis_AddTagsToStream stream", "weirctl stream tag {stream} a=b", "PUT /streams/{stream}/tags key=a value=b", context=TAGGING)
     yield change("kinesis_RemoveTagsFromStream stream", "weirctl stream untag {stream} name", "DELETE /streams/{stream}/tags key=name", context=UNTAGGING)
     yield change("kinesis_RegisterStreamConsumer stream", "weirctl consumer register {stream} new")

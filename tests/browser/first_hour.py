@@ -60,7 +60,7 @@ def first_hour(page):
 
     page.go("/deliveries")
     page.change("Create target", {"Name": "tables", "Type": "Iceberg catalog", "URL or path": str(lake)})
-    page.change("Create delivery", {"Name": "pages", "Stream": "visits", "Target": "tables", "Namespace.table": "web.pages", "Unique keys": "page",
+    page.change("Create delivery", {"Name": "pages", "Stream": "visits", "Target": "tables", "Table": "web.pages", "Unique keys": "page",
                                     "Buffer for at most": "1s"})
     page.see("\n3\n", "region", "Records delivered")
     page.see("Unique keys", "region", "Settings")

@@ -87,7 +87,7 @@ def test_the_records_that_match_become_messages(admin, kind):
     d.cluster.run("weir", "put", d.name, stdin=lines({"id": i, "odd": i % 2 == 1} for i in range(60)))
     assert sorted(json.loads(body)["id"] for body in d.bodies(30)) == list(range(1, 60, 2))
     d.counts(delivered=30, filtered=30)
-    assert "as messages" in d.ctl("describe").stdout
+    assert "interval    " in d.ctl("describe").stdout
 
 
 def kill_within_a_window(d):

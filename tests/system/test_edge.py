@@ -159,7 +159,7 @@ def test_the_guide(edge, centre, tmp_path):
     typed(edge, operator + at_edge)  # the centre's key must not replace the operator's own
     wait_until(lambda: typed(centre, read) == output, 30, lambda: typed(centre, read), every=0.5)
     expect_counts(edge, "delivery/up", delivered=1)
-    assert "centre, stream all-readings" in edge.run("weirctl", "delivery", "describe", "up").stdout
+    assert "into        all-readings" in edge.run("weirctl", "delivery", "describe", "up").stdout
 
 
 def test_kills_and_reshards_on_both_sides(edge, centre):

@@ -199,7 +199,7 @@ def test_firehose_rejects(admin, reason, settings):
     ("NAMESPACE.TABLE", "create d --stream source --target catalog --table a...t"),
     ("--partition-by", "create d --stream source --target catalog --table a.t --partition k=.k"),
     ("--prefix", "create d --stream source --target catalog --table a.t --prefix p/"),
-    ("only to PostgreSQL and Iceberg", "create d --stream source --target catalog-store --bucket lake --unique-keys id")])
+    ("only to postgres, iceberg", "create d --stream source --target catalog-store --bucket lake --unique-keys id")])
 def test_weirctl_rejects(cluster, lakehouse, reason, line):
     result = cluster.run("weirctl", "delivery", *line.format(url=lakehouse.url, dir=cluster.dir).split(), check=False)
     assert result.returncode == 2 and reason in result.stderr, result.stderr

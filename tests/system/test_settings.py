@@ -53,3 +53,61 @@ def test_each_setting_needs_the_permission_of_its_row(cluster, admin):
     for option, value, code in (("record-size", "2MiB", 0), ("retention-size", "1GiB", 0), ("retention-size", "none", 6),
                                 ("third-copy", "1ms", 6), ("metrics", "ALL", 6), ("retention", "2d", 6)):
         assert user.run("weirctl", "stream", "update", "owned", f"--{option}", value, check=False).returncode == code, option
+
+
+def test_an_operator_who_repeats_a_limit_takes_it_over(cluster, admin):
+    cluster.create("limited", 1)
+    user = admin.user(policy("kinesis:*"))
+    user.run("weirctl", "stream", "update", "limited", "--read-calls", "7")
+    cluster.run("weirctl", "stream", "limits", "limited", "--read-calls", "7")
+    assert user.run("weirctl", "stream", "update", "limited", "--read-calls", "8", check=False).returncode == 6
+
+
+def delivery(cluster, *words, check=True):
+    return cluster.run("weirctl", "delivery", *words, check=check)
+
+
+def options_of(cluster, name):
+    return cluster.json("weirctl", "delivery", "describe", name)["options"]
+
+
+def test_options_of_a_delivery_are_shown_changed_and_unset(cluster, tmp_path):
+    cluster.create("source", 1)
+    delivery(cluster, "target", "create", "files", "--folder", str(tmp_path))
+    fixed = {"stream": "source", "target": "files"}
+    given = {"from": "latest", "filter": '{"a": [1]}', "interval": "90s", "size": "1MiB", "prefix": "u=!{partitionKeyFromQuery:u}/",
+             "error-prefix": "bad/", "time-zone": "Europe/Berlin", "delimiter": "none", "split": "json", "unpack": "gzip",
+             "partition": "u=.user", "columns": "a bigint", "columns-as": "orc", "compression": "none", "backup": "files",
+             "backup-prefix": "all/", "retry": "5m"}
+    delivery(cluster, "create", "shown", *options(fixed | given), "--backup-all")
+    assert options_of(cluster, "shown") == fixed | given | {"backup-all": "true"}
+    assert "  time-zone   Europe/Berlin\n" in delivery(cluster, "describe", "shown").stdout
+
+    delivery(cluster, "update", "shown", "--interval", "120", "--unset", "backup-all")
+    assert options_of(cluster, "shown") == fixed | given | {"interval": "2m"}
+    assert "delivery shown was changed: interval, backup-all" in cluster.run("weirctl", "events").stdout
+    for unset, cause in ("colour", "not an option"), ("from", "rewind"), ("stream", "needs a stream"):
+        assert cause in delivery(cluster, "update", "shown", "--unset", unset, check=False).stderr
+    delivery(cluster, "update", "shown", "--unset", ",".join(given.keys() - {"from"}))
+    assert options_of(cluster, "shown") == fixed | {"from": "latest", "interval": "1m"}
+
+
+def test_an_option_is_refused_where_its_row_does_not_allow_it(cluster, tmp_path):
+    cluster.create("picky", 1)
+    cluster.run("weir", "queue", "create", "jobs")
+    for name, kind, place in (("dir", "folder", str(tmp_path)), ("web", "http", "http://127.0.0.1:9/"), ("call", "function", "http://127.0.0.1:9/"),
+                              ("work", "queue", "jobs")):
+        delivery(cluster, "target", "create", name, f"--{kind}", place)
+    for to, option in (("--target=dir", "--rotate=daily"), ("--target=dir", "--batch=5"), ("--target=dir", "--unique-keys=id"),
+                       ("--target=web", "--prefix=raw/"), ("--target=web", "--hec-events"), ("--target=work", "--metadata=k=key"),
+                       ("--target=work", "--compression=none"), ("--invoke=call", "--size=1MiB"), ("--invoke=call", "--concurrency=2")):
+        refused = delivery(cluster, "create", "refused", "--stream", "picky", to, option, check=False)
+        assert refused.returncode == 2 and f"{option.split('=')[0]} does not apply" in refused.stderr, refused
+    assert "--backup-prefix needs --backup" in delivery(cluster, "create", "refused", "--stream=picky", "--target=dir", "--backup-prefix=a/", check=False).stderr
+
+    delivery(cluster, "create", "calls", "--queue", "jobs", "--invoke", "call")
+    assert options_of(cluster, "calls") == {"queue": "jobs", "invoke": "call", "retry-delay": "30s"}
+    stored = cluster.json("weirctl", "delivery", "describe", "calls")["definition"]
+    assert (stored["batch"], stored["concurrency"], stored.get("interval_ms")) == (10, 5, None)
+    delivery(cluster, "create", "sends", "--stream", "picky", "--target", "work")
+    assert options_of(cluster, "sends") == {"stream": "picky", "target": "work", "interval": "1s"}

@@ -3,6 +3,7 @@
 
 #include "apps/cli/commands/options.def"
 #include "lib/delivery/spec/destinations.def"
+#include "lib/delivery/spec/options.def"
 #include "lib/setting/stream.def"
 
 #define SECTION(title)    {.kind = COMMAND_SECTION, .name = (title)},

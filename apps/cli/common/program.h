@@ -49,12 +49,7 @@ struct program {
         *at, *alias, *description, *days, *compression, *gather, *aggregate_bytes, *producers,
         *consumers, *record_bytes, *rate, *duration, *keys;
     struct program_delivery {
-        const char *target, *bucket, *prefix, *error_prefix, *size, *time_zone, *split, *partition,
-            *columns;
-        const char *table, *rotate, *retry, *table_columns, *copy_options, *through, *unpack,
-            *columns_as;
-        const char *backup, *backup_bucket, *backup_prefix;
-        bool backup_all, no_ids, envelopes;
+        const char *columns, *table;
         const char *region, *authority, *user; /* of a target */
         bool path_style;
     } delivery;

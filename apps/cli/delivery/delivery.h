@@ -4,8 +4,7 @@
 #include <weir/definitions.h>
 
 #include "apps/cli/common/program.h"
-#include "lib/delivery/spec/spec.h"
-#include "lib/delivery/spec/target.h"
+#include "lib/delivery/spec/options.h"
 
 /* Makes a change, and tells programs (--json) what the definition is now. The exit code. */
 int delivery_change(struct program *program, const struct weir_define_options *options);
@@ -14,9 +13,23 @@ int delivery_change(struct program *program, const struct weir_define_options *o
 int delivery_define(struct program *program, const char *name, struct spec *spec,
                     enum weir_define what, uint32_t version);
 
-/* Sets *out if --input-format is given. INVALID. */
-NODISCARD enum status delivery_take_input_format(const struct program *program,
-                                                 enum input_format *out, struct error *error);
+/* The two pure steps of that, before and after the target's type is known. They leave --columns auto
+ * as it is, and a queue's --retry-delay at 0 unless it is given. A new definition begins with
+ * spec_init(). INVALID with a sentence. */
+NODISCARD enum status delivery_read_options(const struct program *program, bool is_new,
+                                            struct spec *spec, struct error *error);
+NODISCARD enum status delivery_fit_options(const struct program *program, bool is_new,
+                                           enum target_type type, struct spec *spec,
+                                           struct error *error);
+/* Sets one option, if it is given. `name` has no "--". */
+NODISCARD enum status delivery_take_option(const struct program *program, const char *name,
+                                           struct spec *spec, struct error *error);
+/* --from must be given. */
+NODISCARD enum status delivery_take_from(const struct program *program, struct spec *out,
+                                         struct error *error);
+/* Whether the option is given or unset. */
+bool delivery_changes_option(const struct program *program, const char *name);
+
 /* For --columns auto: sets the columns from a sample of the source, and the input format if the sample needs one. */
 NODISCARD enum status delivery_infer_columns(const struct program *program, struct spec *spec,
                                              struct error *error);
@@ -26,13 +39,6 @@ void delivery_hint_at_input_format(const struct program *program, const struct s
  * them, and *why has its words. Other problems are printed as warnings. */
 bool delivery_try_columns(struct program *program, const char *name, struct error *why);
 
-/* Both leave the setting as it is if the option is not given. */
-struct values;
-void delivery_read_text(struct values *values, const char *option, char *out, size_t size);
-void delivery_read_filter(struct values *values, struct spec *spec);
-
-/* Applies --filter, --invoke and its options, and rejects those that do not go with them. The exit code. */
-int delivery_take_invoke(const struct program *program, bool is_new, struct spec *spec);
 /* False, too, if the delivery cannot be fetched. */
 bool delivery_reads_queue(const struct program *program, const char *name);
 

@@ -100,10 +100,10 @@ static int read_repeat_options(struct repeat *r)
                    "--prefix applies only to a delivery that writes files");
     values_require(&values, !values_text(&values, "--table") || spec->table[0] != '\0',
                    "--table applies only to a delivery that writes a table or an index");
-    delivery_read_text(&values, "--prefix", spec->prefix, sizeof(spec->prefix));
-    delivery_read_text(&values, "--table", spec->table, sizeof(spec->table));
-    delivery_read_filter(&values, spec);
-    if (spec_check(spec, &why) != STATUS_OK ||
+    if (delivery_take_option(r->program, "prefix", spec, &why) != STATUS_OK ||
+        delivery_take_option(r->program, "table", spec, &why) != STATUS_OK ||
+        delivery_take_option(r->program, "filter", spec, &why) != STATUS_OK ||
+        spec_check(spec, &why) != STATUS_OK ||
         spec_check_target(spec, target.type, &why) != STATUS_OK) {
         values_require(&values, false, "%s", why.text);
     }

@@ -137,6 +137,26 @@ static void add_counts(struct view *view, struct flow_counts counts)
     view->counts.is_pending_inexact |= view->sum.behind_is_estimate != 0;
 }
 
+/* Those that differ from their defaults, and the interval. Adds a member for each, or without `json`
+ * prints a line. */
+static void show_options(const struct spec *spec, struct json *json)
+{
+    static char text[SPEC_OPTION_TEXT_BYTES];
+    for (size_t i = 0; i < SPEC_OPTION_COUNT; i++) {
+        const char *name = spec_options[i].row.name;
+        bool is_shown = spec_option_text(&spec_options[i], spec, TARGET_TYPES, text) ||
+                        (strcmp(name, "interval") == 0 && !spec->from_queue);
+        if (!is_shown || (spec->has_mapping && strcmp(name, "retry-delay") == 0)) {
+            continue; /* a mapping follows the queue's visibility timeout */
+        }
+        if (json != NULL) {
+            json_string(json, name, text);
+        } else {
+            (void)printf("  %-11s %s\n", name, text);
+        }
+    }
+}
+
 static void write_view(const struct weir_definition *row, const struct view *view,
                        struct json *json)
 {
@@ -150,6 +170,9 @@ static void write_view(const struct weir_definition *row, const struct view *vie
     json_number(json, "unreadable_shards", view->unreadable_shards);
     json_key(json, bytes_of_string("definition"));
     spec_write(&view->spec, json);
+    json_object_begin(json, "options");
+    show_options(&view->spec, json);
+    json_object_end(json);
     json_key(json, bytes_of_string("report"));
     report_write(&view->sum, json);
     flow_counts_write(&view->counts, json);
@@ -251,66 +274,21 @@ static void print_table_history(const struct report *sum)
     }
 }
 
-static void print_objects(const struct weir_definition *row, const struct view *view)
+static void print_settings(const struct weir_definition *row, const struct view *view)
 {
-    const struct spec *spec = &view->spec;
     const struct report *sum = &view->sum;
-    char size[TEXT_SIZE_BYTES], mean[TEXT_SIZE_BYTES];
-    text_size(spec->size, size);
-    text_size(sum->objects == 0 ? 0 : sum->object_bytes / sum->objects, mean);
-    (void)printf("  stream      %s\n  target      %s%s%s\n", spec->source, spec->target,
-                 spec->bucket[0] != '\0' ? ", bucket " : "", spec->bucket);
-    if (spec->table[0] != '\0') {
-        (void)printf("  table       %s%s%s\n", spec->table,
-                     spec->unique_keys[0] != '\0' ? ", by the keys " : "", spec->unique_keys);
+    show_options(&view->spec, NULL);
+    if (view->spec.has_patterns) {
+        (void)printf("  filter      the mapping's FilterCriteria\n");
     }
-    if (spec->registry[0] != '\0') {
-        (void)printf("  registry    %s\n", spec->registry);
-    }
-    if (spec->metadata[0] != '\0') {
-        (void)printf("  metadata    %s\n", spec->metadata);
-    }
-    if (spec->table[0] == '\0' || spec->prefix[0] != '\0') {
-        (void)printf("  prefix      %s\n", spec->prefix);
-    }
-    (void)printf("  an object   %s, or after %.1f s; %s\n", size, (double)spec->interval_ms / 1000,
-                 format_name(spec->format));
     (void)printf("  version     %u, run %u\n  workers     %zu, with %llu shards\n", row->version,
                  row->run, view->workers, (unsigned long long)sum->shards);
-    (void)printf("  objects     %llu of %s on average, by these workers\n",
-                 (unsigned long long)sum->objects, mean);
-}
-
-static void print_invocations(const struct weir_definition *row, const struct view *view)
-{
-    const struct spec *spec = &view->spec;
-    char time[TEXT_DURATION_BYTES];
-    text_duration(spec->from_queue ? spec->retry_delay_ms : spec->interval_ms, time);
-    (void)printf("  %-10s  %s\n  function    %s\n", spec->from_queue ? "queue" : "stream",
-                 spec->source, spec->target);
-    if (spec->from_queue) {
-        (void)printf("  batches     of up to %u, %u at a time; retried after %s\n",
-                     (unsigned)spec->batch, (unsigned)spec->concurrency,
-                     spec->has_mapping ? "the visibility timeout" : time);
-    } else {
-        (void)printf("  batches     of %u, or after %s\n", (unsigned)spec->batch, time);
+    if (!view->spec.invokes && !spec_keeps_keys(&view->spec)) {
+        char mean[TEXT_SIZE_BYTES];
+        text_size(sum->objects == 0 ? 0 : sum->object_bytes / sum->objects, mean);
+        (void)printf("  objects     %llu of %s on average, by these workers\n",
+                     (unsigned long long)sum->objects, mean);
     }
-    if (spec->filter[0] != '\0' || spec->has_patterns) {
-        (void)printf("  filter      %s\n",
-                     spec->has_patterns ? "the mapping's FilterCriteria" : spec->filter);
-    }
-    (void)printf("  version     %u\n  workers     %zu\n", row->version, view->workers);
-}
-
-static void print_forwarding(const struct weir_definition *row, const struct view *view)
-{
-    const struct spec *spec = &view->spec;
-    (void)printf("  stream      %s\n  target      %s, %s%s\n", spec->source, spec->target,
-                 spec->as_messages ? "as messages" : "stream ", spec->into);
-    (void)printf("  sent        after %.1f s; %s\n", (double)spec->interval_ms / 1000,
-                 format_name(spec->format));
-    (void)printf("  version     %u, run %u\n  workers     %zu, with %llu shards\n", row->version,
-                 row->run, view->workers, (unsigned long long)view->sum.shards);
 }
 
 static void print_view(const struct weir_definition *row, const struct view *view)
@@ -319,14 +297,7 @@ static void print_view(const struct weir_definition *row, const struct view *vie
     char behind[TEXT_SIZE_BYTES], counts[FLOW_COUNTS_TEXT_BYTES];
     text_size(sum->behind_bytes, behind);
     (void)printf("%s: %s\n", row->name, view->state);
-    if (spec_keeps_keys(&view->spec)) {
-        print_forwarding(row, view);
-    } else {
-        (view->spec.invokes ? print_invocations : print_objects)(row, view);
-    }
-    if (!view->spec.invokes && view->spec.filter[0] != '\0') {
-        (void)printf("  filter      %s\n", view->spec.filter);
-    }
+    print_settings(row, view);
     if (view->spec.until_ms != 0) {
         char from[TEXT_TIME_BYTES], until[TEXT_TIME_BYTES];
         text_time(view->spec.from_ms, from);

@@ -16,6 +16,7 @@ int run_stream_limits(struct program *program, const char *const *words)
     struct weir_stream *stream = NULL;
     struct weir_error error;
     int code = stream_update_read(program, &update);
+    update.sends_all = true;
     if (code == EXIT_CODE_OK && update.count > 0) {
         code = stream_update_run(program, words[0], &update);
     }

@@ -76,7 +76,7 @@ static enum status next_change(const struct stream_update *update, size_t *at,
         if (stream != NULL) {
             text_now(setting, stream, now);
         }
-        if (wanted[0] == '\0' || strcmp(wanted, now) == 0) {
+        if (wanted[0] == '\0' || (!update->sends_all && strcmp(wanted, now) == 0)) {
             continue;
         }
         if (change->kind_case != WEIR__STREAM_CONTROL__KIND__NOT_SET &&

@@ -7,6 +7,7 @@
 struct stream_update {
     char texts[STREAM_SETTING_COUNT][SETTING_TEXT_BYTES]; /* by row, canonical; "": not given */
     size_t count;                                         /* of those that are given */
+    bool sends_all; /* also equal values: an operator who sets a limit makes it the operators' */
 };
 
 /* Reads the rows' options. Both print what went wrong, and return the exit code. */

@@ -1,6 +1,8 @@
 /* Streams with their figures, and the overview. */
 #include "apps/console/api/shared.h"
+#include "client/admin/stream_details.h"
 #include "lib/delivery/spec/spec.h"
+#include "lib/setting/stream.h"
 
 enum { BUSIEST = 5, BUSY_STEPS = 30, RECENT_STEPS = 5 };
 
@@ -140,25 +142,33 @@ void handle_overview(struct call *call)
 
 /* ---- one stream ---- */
 
+static void write_rows(void *context, uint32_t retention_hours,
+                       const Weir__StreamAttributes *stream)
+{
+    struct json *json = context;
+    char text[SETTING_TEXT_BYTES];
+    json_object_begin(json, "settings");
+    for (size_t i = 0; i < STREAM_SETTING_COUNT; i++) {
+        stream_setting_text(&stream_settings[i], retention_hours, stream, text);
+        json_string(json, stream_settings[i].row.name, text);
+    }
+    json_object_end(json);
+}
+
 static void write_settings(struct call *call, const char *name)
 {
     struct weir_stream_settings *settings = NULL;
     struct json *json = &call->json;
     bool is_known = weir_stream_settings_cached(call->client, name, call_left_ms(call), &settings,
                                                 NULL) == WEIR_OK;
-    json_nonempty(json, "mode",
-                  !is_known             ? NULL
-                  : settings->on_demand ? "on-demand"
-                                        : "provisioned");
+    if (admin_stream_visit_cached(call->client, name, call_left_ms(call), write_rows, json) !=
+        WEIR_OK) {
+        json_null(json, "settings");
+    }
     static const char *const kafka_states[] = {
         [WEIR_KAFKA_OFF] = "off", [WEIR_KAFKA_ON] = "on", [WEIR_KAFKA_KEEPS_ALL] = "compact"};
     json_nonempty(json, "kafka",
                   is_known ? kafka_states[weir_stream_settings_kafka(settings)] : NULL);
-    json_nonempty(json, "encryption_key", is_known ? settings->encryption_key : NULL);
-    json_nonzero(json, "retention_bytes",
-                 is_known ? (uint64_t)weir_stream_settings_retention_mib(settings) << 20 : 0);
-    json_nonzero(json, "max_record_bytes",
-                 is_known ? (uint64_t)settings->max_record_kib * 1024 : 0);
     if (is_known && call_may(call, ACCESS_kinesis_ListTagsForStream, "stream", name) == WEIR_OK) {
         json_array_begin(json, "tags");
         for (size_t i = 0; i < settings->tag_count; i++) {

@@ -7,6 +7,8 @@
 #include "base/hex.h"
 #include "base/text.h"
 #include "lib/aws/protocol.h"
+#include "lib/delivery/spec/options.def"
+#include "lib/setting/stream.def"
 
 enum { DEPTH_MAX = 8, DIGITS_MAX = 18, QUOTED_BYTES = 60 };
 
@@ -14,6 +16,16 @@ enum { DEPTH_MAX = 8, DIGITS_MAX = 18, QUOTED_BYTES = 60 };
 #define ACCESS_OF_POST   API_CHANGE
 #define ACCESS_OF_PUT    API_CHANGE
 #define ACCESS_OF_DELETE API_CHANGE
+
+/* The rows of settings as parameters. */
+#define TEXT_PARAMETER(name, ...)               name "?: string; "
+#define TYPED_PARAMETER(name, value, type, ...) name "?: " PARAMETER_OF_##type "; "
+#define PARAMETER_OF_FLAG                       "boolean"
+#define PARAMETER_OF_NUMBER                     "number"
+#define PARAMETER_OF_TEXT                       "string"
+#define PARAMETER_OF_CHOICE                     "string"
+#define PARAMETER_OF_SIZE                       "string"
+#define PARAMETER_OF_DURATION                   "string"
 
 const struct api_route api_routes[] = {
 #define SECTION(title)
@@ -160,13 +172,23 @@ static enum status add(struct parser *p, const struct declaration *as, struct by
     return STATUS_OK;
 }
 
+/* The row "time-zone" is the parameter time_zone. */
+static bool is_parameter(struct bytes declared, struct bytes name)
+{
+    bool is_same = declared.size == name.size;
+    for (size_t i = 0; is_same && i < name.size; i++) {
+        is_same = name.data[i] == (declared.data[i] == '-' ? '_' : declared.data[i]);
+    }
+    return is_same;
+}
+
 static enum status add_named(struct parser *p, struct bytes name, struct bytes text,
                              const struct node *node)
 {
     bool is_absent = node == NULL ? text.size == 0 : bytes_are(node->source, "null");
     for (struct bytes rest = bytes_of_string(p->route->parameters); rest.size > 0;) {
         const struct declaration declaration = next_declaration(&rest);
-        if (bytes_equal(declaration.name, name)) {
+        if (is_parameter(declaration.name, name)) {
             return is_absent ? STATUS_OK : add(p, &declaration, text, node);
         }
     }

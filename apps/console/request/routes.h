@@ -20,7 +20,7 @@ extern const size_t api_route_count;
 /* `path` is what follows API_PREFIX, still percent-encoded. NULL: there is no such route. */
 const struct api_route *api_route_find(struct bytes method, struct bytes path);
 
-enum { PARAMS_MAX = 40 };
+enum { PARAMS_MAX = 64 };
 
 struct param {
     const char *name;

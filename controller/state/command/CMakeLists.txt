@@ -5,4 +5,4 @@ weir_library(controller_state_command
             lease_checkpoint.c lease_adopt.c lease_former.c lease_start.c balance.c held_shards.c renew.c origin.c rights.c rights_events.c rights_upgrade.c definitions.c flows.c rejected.c erasure.c usage.c kafka_groups.c tables.c table_items.c table_history.c events.c
             queues.c queue_settings.c queue_layouts.c queue_tasks.c queue_undo.c queue_upkeep.c topics.c topic_places.c topic_cursors.c subscriptions.c
             archive.c archive_control.c archive_cover.c archive_key.c archive_rows.c archive_resume.c archive_renew.c archive_undo.c archive_positions.c site.c handover.c site_start.c escrow.c escrow_streams.c reseal.c principals.c
-    LINK archive identity lib_team lib_kafka_topic setting_stream flow controller_state controller_state_db controller_core controller_core_moves controller_core_site dynamodb proto_route proto_schema base)
+    LINK archive identity lib_team lib_kafka_topic setting_stream delivery_spec flow controller_state controller_state_db controller_core controller_core_moves controller_core_site dynamodb proto_route proto_schema base)

@@ -2,12 +2,14 @@
  * who reads it can do the same or the opposite. */
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/cleanup.h"
 #include "controller/state/command/archive.h"
 #include "controller/state/command/attributes.h"
 #include "controller/state/command/leases.h"
+#include "lib/delivery/spec/options.h"
 #include "lib/dynamodb/write.h"
 #include "lib/setting/stream.h"
 
@@ -168,6 +170,38 @@ static void tell_balance(struct db *db, const Weir__BalanceControl *in)
     }
 }
 
+struct compared_specs {
+    struct spec versions[2];
+    char texts[2][SPEC_OPTION_TEXT_BYTES];
+};
+
+/* ": interval, prefix", of a delivery that has just got a new version. Whoever reads events may not
+ * be allowed to see the values. */
+static void name_changed_options(struct db *db, const char *name, char *out, size_t size)
+{
+    Weir__Definition *row = db_definition_find(db, SPEC_KIND, name);
+    struct compared_specs *both = malloc(sizeof(*both));
+    bool is_known = row != NULL && both != NULL;
+    for (uint32_t i = 0; is_known && i < 2; i++) {
+        AUTO(buf_release) struct buf body = {0};
+        is_known =
+            db_definition_body_get(db, row->id, row->version - i, &body) &&
+            spec_parse(buf_bytes(&body), &both->versions[i], &(struct error){0}) == STATUS_OK;
+    }
+    for (size_t i = 0; is_known && i < SPEC_OPTION_COUNT; i++) {
+        const struct spec_option *option = &spec_options[i];
+        bool is_set = spec_option_text(option, &both->versions[0], TARGET_TYPES, both->texts[0]),
+             was_set = spec_option_text(option, &both->versions[1], TARGET_TYPES, both->texts[1]);
+        if ((is_set || was_set) && strcmp(both->texts[0], both->texts[1]) != 0) {
+            size_t used = strlen(out);
+            (void)snprintf(out + used, size - used, "%s%s", used == 0 ? ": " : ", ",
+                           option->row.name);
+        }
+    }
+    free(both);
+    weir__definition__free_unpacked(row, NULL);
+}
+
 static void tell_definition(struct db *db, const Weir__DefinitionControl *in)
 {
     static const char *const texts[] = {
@@ -177,9 +211,14 @@ static void tell_definition(struct db *db, const Weir__DefinitionControl *in)
         [WEIR__DEFINITION_CONTROL__ACTION__REWIND] = "rewound",
         [WEIR__DEFINITION_CONTROL__ACTION__DELETE] = "deleted",
     };
+    char options[120] = "";
+    if (in->action == WEIR__DEFINITION_CONTROL__ACTION__UPDATE && in->definition->body.len > 0 &&
+        strcmp(in->definition->kind, SPEC_KIND) == 0) {
+        name_changed_options(db, in->definition->name, options, sizeof(options));
+    }
     if ((size_t)in->action < sizeof(texts) / sizeof(texts[0]) && texts[in->action] != NULL) {
-        db_event(db, DB_TOPIC_APPLICATION, "", "%.32s %.128s was %s", in->definition->kind,
-                 in->definition->name, texts[in->action]);
+        db_event(db, DB_TOPIC_APPLICATION, "", "%.32s %.128s was %s%s", in->definition->kind,
+                 in->definition->name, texts[in->action], options);
     }
 }
 

@@ -1,6 +1,5 @@
 /* A queue or a topic of this cluster, whose name is `url`. */
 #include "lib/aws/message_names.h"
-#include "lib/delivery/destination/options.h"
 #include "lib/delivery/spec/usable.h"
 
 static enum status check_no_login(const struct target *target, struct error *error)
@@ -28,26 +27,17 @@ static enum status check_topic_target(const struct target *target, struct error 
                            target->url);
 }
 
-/* A function's results and a backup's objects have no partition keys, which FIFO needs. */
+/* options.def gives it no --through and no --backup: a function's results and a backup's objects have
+ * no partition keys, which FIFO needs. */
 static enum status check_messages(const struct spec *spec, struct error *error)
 {
-    static const char *const allowed[] = {"--filter",   "--until",        "--split", "--unpack",
-                                          "--registry", "--input-format", NULL};
     if (!spec->as_messages) {
         return error_set(error, STATUS_INVALID,
                          "target %s is a queue or a topic, and the delivery was not created for "
                          "one: create a new delivery",
                          spec->target);
     }
-    const char *option = spec->format != FORMAT_PLAIN     ? "--compression"
-                         : spec->backup_bucket[0] != '\0' ? "--backup-bucket"
-                         : spec->backup_prefix[0] != '\0' ? "--backup-prefix"
-                                                          : NULL;
-    const char *first = option_that_changes_records(spec, allowed);
-    option = first != NULL ? first : option;
-    return option == NULL ? STATUS_OK
-                          : error_set(error, STATUS_INVALID,
-                                      "%s does not apply to a queue or a topic", option);
+    return STATUS_OK;
 }
 
 const struct target_traits queue_traits = {.messages = TARGET_SENDS_MESSAGES,

@@ -6,6 +6,7 @@
 #include "lib/delivery/name/name.h"
 #include "lib/delivery/spec/expression.h"
 #include "lib/delivery/spec/metadata.h"
+#include "lib/delivery/spec/options.h"
 #include "lib/record/columns.h"
 
 enum { FILE_NAME_MAX = 255 };
@@ -196,19 +197,8 @@ enum status spec_find_key_columns(const struct spec *spec, const struct columns 
 enum status spec_check_target(const struct spec *spec, enum target_type type, struct error *error)
 {
     const struct target_traits *traits = target_types[type];
-    if ((spec->partition_by[0] != '\0' && !traits->is_catalog) ||
-        (spec->no_create && !traits->manages_table)) {
-        return error_set(
-            error, STATUS_INVALID,
-            "--partition-by and --no-create apply only to Iceberg tables, the latter also to PostgreSQL");
-    }
-    if (spec->unique_keys[0] != '\0' && !traits->manages_table) {
-        return error_set(error, STATUS_INVALID,
-                         "--unique-keys applies only to PostgreSQL and Iceberg tables");
-    }
-    if (spec->into[0] != '\0' && !traits->has_streams) {
-        return error_set(error, STATUS_INVALID,
-                         "--into applies only to a target that was created with --weir");
+    if (!traits->has_schemas && spec_check_options(spec, type, error) != STATUS_OK) {
+        return STATUS_INVALID;
     }
     return traits->check_spec != NULL ? traits->check_spec(spec, error) : STATUS_OK;
 }

@@ -1,4 +1,4 @@
-import type { Delivery } from "@/api/types";
+import { type Delivery, deliveryOptions, type Target } from "@/api/types";
 import { ONCE, SLOW, useApi } from "@/api/useApi";
 import { bytes, count, duration, plural } from "@/lib/format";
 import { navigate } from "@/lib/router";
@@ -11,6 +11,8 @@ import { Card, Facts, Page } from "@/ui/Layout";
 import { Loaded } from "@/ui/Loaded";
 import { about, Outcomes } from "@/ui/Outcomes";
 import { DeliveryState, Flow, reported } from "./Flow";
+import { OptionFields, optionsOf, parametersOf, type Values, valuesOf } from "./Options";
+import { typeOf } from "./Targets";
 
 function Actions({ delivery }: { delivery: Delivery }) {
   const clock = useClock();
@@ -71,41 +73,31 @@ function Actions({ delivery }: { delivery: Delivery }) {
   );
 }
 
-function Settings({ delivery: { name, definition } }: { delivery: Delivery }) {
+function Settings({
+  delivery: { name, definition, options },
+  targets = [],
+}: {
+  delivery: Delivery;
+  targets?: Target[];
+}) {
+  const target = targets.find((one) => one.name === definition.target);
+  const callsFunction = definition.from_queue ? "function_from_queue" : definition.invokes && "function";
+  const type = callsFunction || (target ? typeOf(target) : "folder");
+  const initial = valuesOf(options);
+  /** Only what the user has changed: an emptied field gets its default. */
+  const args = (values: Values) => {
+    const changed = optionsOf(type).filter((row) => values[row.name] !== initial[row.name]);
+    const unset = changed.map((row) => row.name).filter((option) => !values[option]);
+    return { name, ...parametersOf(changed, values), unset: unset.join(",") };
+  };
   const change = (
-    <Action
-      label="Change buffering"
-      route="PUT /deliveries/:name"
-      initial={{ interval: "", size: "" }}
-      args={(values) => ({ name, ...values })}
-    >
-      {({ bind }) => (
-        <div className="fields">
-          <Field label="Interval" placeholder="unchanged" {...bind("interval")} />
-          <Field label="Size" placeholder="unchanged" {...bind("size")} />
-        </div>
-      )}
+    <Action label="Change settings" route="PUT /deliveries/:name" initial={initial} args={args}>
+      {(form) => <OptionFields form={form} type={type} targets={targets} />}
     </Action>
   );
   return (
     <Card title="Settings" aside={change}>
-      <Facts
-        facts={{
-          "Buffer interval": duration(definition.interval_ms),
-          "Buffer size": bytes(definition.size),
-          Bucket: definition.bucket ?? false,
-          Table: definition.table ?? false,
-          "Unique keys": definition.unique_keys ?? false,
-          "Metadata columns": definition.metadata ?? false,
-          Partitions: definition.partition_by ?? false,
-          Prefix: definition.prefix ?? false,
-          "Error prefix": definition.error_prefix ?? false,
-          "Time zone": definition.time_zone ?? false,
-          Compression: definition.compression ?? false,
-          Columns: definition.columns ?? false,
-          Backup: definition.backup ?? false,
-        }}
-      />
+      <Facts facts={Object.fromEntries(deliveryOptions.map((row) => [row.label, options[row.name] ?? false]))} />
     </Card>
   );
 }
@@ -157,7 +149,7 @@ export function DeliveryPage({ name }: { name: string }) {
             <Card title="Records since its creation" aside={<RejectedLink of="delivery" name={name} />}>
               <Outcomes counts={delivery.counts} />
             </Card>
-            <Settings delivery={delivery} />
+            <Settings delivery={delivery} targets={targets} />
           </>
         )}
       </Loaded>

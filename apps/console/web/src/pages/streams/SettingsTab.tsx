@@ -1,15 +1,15 @@
 import type { ReactNode } from "react";
-import type { Stream, Tag } from "@/api/types";
+import { type SettingRow, type Stream, streamSettings, type Tag } from "@/api/types";
 import { SLOW, useApi } from "@/api/useApi";
-import { byteRate, bytes, count, duration, isKnown, plural, UNKNOWN } from "@/lib/format";
+import { bytes, duration, isKnown, plural } from "@/lib/format";
 import { navigate } from "@/lib/router";
-import { humanize, list } from "@/lib/text";
-import { HOUR } from "@/lib/time";
+import { list } from "@/lib/text";
 import { lossText } from "@/pages/cluster/ArchiveCard";
 import { Action } from "@/ui/Action";
 import { Copy } from "@/ui/Copy";
 import { Field } from "@/ui/Field";
 import { Card, display, Empty } from "@/ui/Layout";
+import { parameterOf, SettingField } from "@/ui/Setting";
 import { Status } from "@/ui/Status";
 import { type Column, Table } from "@/ui/Table";
 import { Time } from "@/ui/Time";
@@ -21,8 +21,6 @@ interface Props {
 }
 
 const CHANGE = { label: "Change", kind: "quiet" } as const;
-/** WEIR_RETENTION_FOREVER */
-const FOREVER_HOURS = 876_000;
 
 function Setting({ label, value, children }: { label: string; value: ReactNode; children?: ReactNode }) {
   return (
@@ -34,26 +32,20 @@ function Setting({ label, value, children }: { label: string; value: ReactNode; 
   );
 }
 
-function Retention({ stream: { name: stream, retention_hours } }: Props) {
-  const isForever = retention_hours === FOREVER_HOURS;
+function Row({ stream: { name: stream, settings }, row }: Props & { row: SettingRow }) {
+  const now = settings?.[row.name];
   return (
-    <Setting label="Retention" value={isForever ? "Forever" : duration(retention_hours * HOUR)}>
+    <Setting label={row.label} value={now}>
       <Action
         {...CHANGE}
-        title="Change retention"
-        route="PUT /streams/:stream/retention"
-        initial={{ retention: isForever ? "forever" : `${retention_hours}h` }}
-        check={checkRetention}
-        args={(values) => ({ stream, ...values })}
+        title={`Change ${row.label.toLowerCase()}`}
+        route="PUT /streams/:stream"
+        needs={`${row.needs[0]} stream/${stream}`}
+        initial={{ value: now ?? "" }}
+        check={({ value }) => (row.name === "retention" ? checkRetention({ retention: value }) : undefined)}
+        args={({ value }) => ({ stream, [parameterOf(row)]: value || row.fallback })}
       >
-        {({ bind }) => (
-          <Field
-            label="Retention"
-            required
-            hint="1h to 365d; if archived or a Kafka topic, up to 10y or forever. Older records are deleted for good."
-            {...bind("retention")}
-          />
-        )}
+        {({ bind }) => <SettingField row={row} required={row.deletes} {...bind("value")} />}
       </Action>
     </Setting>
   );
@@ -72,22 +64,6 @@ function Archived({ stream: { name } }: Props) {
   return (
     <Setting label="Archive" value={figures.join(" · ")}>
       {archived.problems > 0 && <Status tone="problem">{plural(archived.problems, "problem")}</Status>}
-    </Setting>
-  );
-}
-
-function Mode({ stream: { name: stream, mode } }: Props) {
-  const next = mode === "on-demand" ? "provisioned" : "on-demand";
-  return (
-    <Setting label="Capacity mode" value={mode && humanize(mode)}>
-      <Action
-        {...CHANGE}
-        title={`Switch to ${next}`}
-        route="PUT /streams/:stream/mode"
-        args={() => ({ stream, mode: next }) as const}
-      >
-        <p>An on-demand stream splits and merges its shards with the load. A provisioned one keeps those it has.</p>
-      </Action>
     </Setting>
   );
 }
@@ -123,104 +99,6 @@ function Kafka({ stream: { name: stream, kafka } }: Props) {
           confirm={stream}
         >
           <p>This removes the topic and its groups' offsets. The records stay, but are not in a later topic.</p>
-        </Action>
-      )}
-    </Setting>
-  );
-}
-
-function Limits({ stream: { name: stream, limits } }: Props) {
-  const stated = [
-    limits.write_bytes && `${byteRate(limits.write_bytes)} in`,
-    limits.write_records && `${count(limits.write_records)} records/s in`,
-    limits.read_bytes && `${byteRate(limits.read_bytes)} out`,
-  ];
-  return (
-    <Setting label="Limits per shard" value={stated.filter(Boolean).join(" · ") || UNKNOWN}>
-      <Action
-        {...CHANGE}
-        title="Change limits"
-        route="PUT /streams/:stream/limits"
-        initial={{ write_bytes: "", write_records: "", read_bytes: "" }}
-        args={(values) => ({ stream, ...values })}
-      >
-        {({ bind }) => (
-          <>
-            <p>Per shard and second: a value such as 4MiB, or none.</p>
-            <div className="fields">
-              <Field label="Bytes in" placeholder="unchanged" {...bind("write_bytes")} />
-              <Field label="Records in" placeholder="unchanged" {...bind("write_records")} />
-              <Field label="Bytes out" placeholder="unchanged" {...bind("read_bytes")} />
-            </div>
-          </>
-        )}
-      </Action>
-    </Setting>
-  );
-}
-
-function RetentionSize({ stream: { name: stream, retention_bytes } }: Props) {
-  return (
-    <Setting label="Size limit" value={retention_bytes ? `${bytes(retention_bytes)} in each shard` : "None"}>
-      <Action
-        {...CHANGE}
-        title="Change the size limit"
-        route="PUT /streams/:stream/retention-size"
-        initial={{ size: "" }}
-        args={({ size }) => ({ stream, size })}
-      >
-        {({ bind }) => (
-          <Field
-            label="Size"
-            required
-            hint="10GiB, or none. A shard that holds more deletes its oldest records for good, even unread ones."
-            {...bind("size")}
-          />
-        )}
-      </Action>
-    </Setting>
-  );
-}
-
-function RecordSize({ stream: { name: stream, max_record_bytes } }: Props) {
-  return (
-    <Setting label="Maximum record size" value={bytes(max_record_bytes)}>
-      <Action
-        {...CHANGE}
-        title="Change the maximum record size"
-        route="PUT /streams/:stream/record-size"
-        initial={{ size: "" }}
-        args={({ size }) => ({ stream, size })}
-      >
-        {({ bind }) => <Field label="Size" required hint="1MiB to 10MiB" {...bind("size")} />}
-      </Action>
-    </Setting>
-  );
-}
-
-function Encryption({ stream: { name: stream, encryption_key } }: Props) {
-  return (
-    <Setting label="Encryption" value={encryption_key || "Off"}>
-      {encryption_key ? (
-        <Action
-          {...CHANGE}
-          title="Stop encrypting"
-          route="DELETE /streams/:stream/encryption"
-          args={() => ({ stream })}
-        >
-          <p>New records are stored unencrypted. Existing ones stay as they are.</p>
-        </Action>
-      ) : (
-        <Action
-          {...CHANGE}
-          title="Encrypt new records"
-          route="PUT /streams/:stream/encryption"
-          initial={{ key: "" }}
-          args={({ key }) => ({ stream, key })}
-        >
-          {({ bind }) => (
-            <Field label="Key" placeholder="alias/aws/kinesis" hint="A key ID or an alias" {...bind("key")} />
-          )}
         </Action>
       )}
     </Setting>
@@ -290,8 +168,8 @@ function Delete({ stream: { name: stream, records, consumers, deliveries } }: Pr
         onDone={() => navigate("/streams")}
       >
         <p>
-          This deletes <b>{isKnown(records) ? plural(records, "record") : "all its records"}</b>. Without an
-          archive, that cannot be undone.
+          This deletes <b>{isKnown(records) ? plural(records, "record") : "all its records"}</b>. Without an archive,
+          that cannot be undone.
           {readers.length > 0 && (
             <>
               {" "}
@@ -312,14 +190,11 @@ export function SettingsTab({ stream }: Props) {
           <Copy text={stream.arn} what="ARN" />
         </Setting>
         <Setting label="Created" value={<Time ms={stream.created_ms} to="exact" />} />
-        <Retention stream={stream} />
-        <RetentionSize stream={stream} />
         <Archived stream={stream} />
-        <Mode stream={stream} />
         <Kafka stream={stream} />
-        <Limits stream={stream} />
-        <RecordSize stream={stream} />
-        <Encryption stream={stream} />
+        {streamSettings.map((row) => (
+          <Row key={row.name} stream={stream} row={row} />
+        ))}
       </Card>
       <Tags stream={stream} />
       <Card flush>
