@@ -103,7 +103,8 @@ def test_an_option_is_refused_where_its_row_does_not_allow_it(cluster, tmp_path)
                        ("--target=work", "--compression=none"), ("--invoke=call", "--size=1MiB"), ("--invoke=call", "--concurrency=2")):
         refused = delivery(cluster, "create", "refused", "--stream", "picky", to, option, check=False)
         assert refused.returncode == 2 and f"{option.split('=')[0]} does not apply" in refused.stderr, refused
-    assert "--backup-prefix needs --backup" in delivery(cluster, "create", "refused", "--stream=picky", "--target=dir", "--backup-prefix=a/", check=False).stderr
+    refused = delivery(cluster, "create", "refused", "--stream=picky", "--target=dir", "--backup-prefix=a/", check=False)
+    assert "--backup-prefix needs --backup" in refused.stderr
 
     delivery(cluster, "create", "calls", "--queue", "jobs", "--invoke", "call")
     assert options_of(cluster, "calls") == {"queue": "jobs", "invoke": "call", "retry-delay": "30s"}

@@ -24,6 +24,9 @@ NODISCARD enum status delivery_fit_options(const struct program *program, bool i
 /* Sets one option, if it is given. `name` has no "--". */
 NODISCARD enum status delivery_take_option(const struct program *program, const char *name,
                                            struct spec *spec, struct error *error);
+/* Sets *out if --input-format is given. */
+NODISCARD enum status delivery_take_input_format(const struct program *program,
+                                                 enum input_format *out, struct error *error);
 /* --from must be given. */
 NODISCARD enum status delivery_take_from(const struct program *program, struct spec *out,
                                          struct error *error);

@@ -89,6 +89,16 @@ enum status delivery_take_option(const struct program *program, const char *name
     return status == STATUS_OK && strcmp(name, "filter") == 0 ? tidy_filter(spec, error) : status;
 }
 
+enum status delivery_take_input_format(const struct program *program, enum input_format *out,
+                                       struct error *error)
+{
+    static struct spec spec; /* too large for the stack */
+    spec.input = *out;
+    enum status status = delivery_take_option(program, "input-format", &spec, error);
+    *out = spec.input;
+    return status;
+}
+
 static enum status check_unset(const struct program *program, struct error *error)
 {
     const char *list = args_given(&program->args, "--unset", 0);

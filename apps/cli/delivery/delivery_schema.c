@@ -571,16 +571,6 @@ static int print_columns(struct program *program, struct sample *sample)
     return program_print_json(program, &json);
 }
 
-static enum status take_input_format(const struct program *program, enum input_format *out,
-                                     struct error *error)
-{
-    static struct spec spec; /* too large for the stack */
-    spec.input = *out;
-    enum status status = delivery_take_option(program, "input-format", &spec, error);
-    *out = spec.input;
-    return status;
-}
-
 int run_delivery_schema_infer(struct program *program, const char *const *words)
 {
     struct sample sample = {.stream = program->stream,
@@ -590,7 +580,7 @@ int run_delivery_schema_infer(struct program *program, const char *const *words)
     struct error why;
     enum status status = program->stream == NULL
                              ? error_set(&why, STATUS_INVALID, "--stream is required")
-                             : take_input_format(program, &sample.format, &why);
+                             : delivery_take_input_format(program, &sample.format, &why);
     (void)words;
     if (status == STATUS_OK && program->count != NULL) {
         status =
