@@ -5,6 +5,7 @@
 #pragma once
 
 #include "base/idmap.h"
+#include "controller/active/duty.h"
 #include "controller/context/calls.h"
 #include "controller/state/db/erasures.h"
 

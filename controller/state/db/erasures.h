@@ -19,6 +19,8 @@ void db_erasure_put(struct db *db, const Weir__Erasure *row);
 /* Deletes those that have ended, but for the newest `kept` rows. */
 void db_erasures_forget(struct db *db, uint32_t kept);
 
+/* NOLINTBEGIN(bugprone-macro-parentheses): `row` is a name to declare */
 #define FOR_EACH_OPEN_ERASURE(row, db, arena)                                  \
     for (Weir__Erasure *row = db_erasure_next_open(db, 0, arena); row != NULL; \
          row = db_erasure_next_open(db, row->id, arena))
+/* NOLINTEND(bugprone-macro-parentheses) */
