@@ -195,7 +195,7 @@ def test_only_a_consumer_that_was_passed_is_reported(archive, kafka):
         return topic.ctl("health", check=False).stdout
     wait_for("the segment is dropped", 60, lambda: 0 < stored_bytes(topic) < 500)
     wait_for("health reports the gap", 60, lambda: re.search(rf"{passed}.* has a gap", health()))
-    assert done not in health()
+    assert done not in health() and "if they expired, and were not deleted" in " ".join(health().split())
     topic.write_by_put_records()
     again = archive.cluster.run("weir", "consume", done, topic.name, "--count", "20")
     assert again.stdout.split() == [value for _, value in topic.written[20:]] and "skipped" not in again.stderr
