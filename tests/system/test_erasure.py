@@ -158,6 +158,18 @@ def test_a_binary_key_of_an_encrypted_topic(cluster):
         assert kafka.kcat("-C", "-t", topic, "-e", "-f", "%o=%s ").stdout.split() == ["1=kept", "3=new"]
 
 
+def test_records_that_were_deleted_and_are_still_stored_go_too(cluster):
+    people = People(cluster, 1)
+    cluster.run("weirctl", "stream", "kafka", people.name, "on")
+    people.put(keys=["ann"])
+    people.put(keys=["bob"])
+    cluster.run("weirctl", "stream", "trim", people.name, "20")
+    before = people.read()
+    assert len(before) == 20 and files_with(cluster, people.secret("ann"))
+    people.erase("ann", wait="erased")
+    assert people.read() == before and files_with(cluster, people.secret("ann")) == []
+
+
 def test_what_a_delivery_holds_and_then_rejects_is_erased_too(cluster, tmp_path):
     people = People(cluster, 1)
     cluster.run("weirctl", "delivery", "target", "create", people.name, "--folder", tmp_path)
@@ -172,6 +184,19 @@ def test_what_a_delivery_holds_and_then_rejects_is_erased_too(cluster, tmp_path)
     listed = cluster.run("weir", "rejected", "list", "--stream", people.name, "--json")
     assert listed.stdout.count(people.secret("bob")) == 20 and people.secret("ann") not in listed.stdout and "gone" not in listed.stderr
     assert files_with(cluster, people.secret("ann")) == []
+
+
+def test_a_reader_does_not_lag_by_erased_last_records(cluster, tmp_path):
+    def counts():
+        return cluster.json("weirctl", "delivery", "describe", people.name).get("counts") or {}
+    people = People(cluster, 1)
+    people.put(keys=["bob", "eve"])
+    people.put(keys=["ann"])
+    people.erase("ann", wait="unreadable")
+    cluster.run("weirctl", "delivery", "target", "create", people.name, "--folder", tmp_path)
+    cluster.run("weirctl", "delivery", "create", people.name, "--stream", people.name, "--target", people.name, "--interval", "1s")
+    wait_until(lambda: {"read": 40, "pending": 0}.items() <= counts().items(), 40, lambda: str(counts()), every=0.5)
+    assert people.erase("eve", wait="unreadable")["records"] == 20
 
 
 def test_a_queue_over_the_stream_does_not_serve_them_from_its_cache(cluster):

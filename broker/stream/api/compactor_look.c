@@ -252,6 +252,10 @@ static bool find_summary(struct look *l)
         return false;
     }
     facts->summary = directory.summary;
+    l->shard->base_end_cut = facts->base.cut;
+    l->shard->base_end = directory.count > 0
+                             ? base_directory_at(&directory, directory.count - 1).end
+                             : facts->base.first;
     /* Until it had the BASE, a replica may have served the values that these tombstones replace. */
     if (facts->summary.aging_end == facts->base.cut) {
         facts->summary.aging_ms = max_u64(facts->summary.aging_ms, w->unsettled_ms);

@@ -103,8 +103,11 @@ static struct gap_source gap_source_of(const struct shard *shard)
     }
     /* In a quiet archived or compacted shard, readers that have all records stay there. */
     uint64_t dropped_end = archive_records_end(shard);
-    if (dropped_end < log.start &&
-        (shard_retention(shard).local_s != 0 || shard_base(shard).cut != 0)) {
+    const uint64_t cut = shard_base(shard).cut;
+    if (cut != 0 && cut == shard->base_end_cut && dropped_end <= cut && cut <= log.start) {
+        dropped_end = min_u64(dropped_end, shard->base_end); /* the last ones were erased */
+    }
+    if (dropped_end < log.start && (shard_retention(shard).local_s != 0 || cut != 0)) {
         log.control_below = log.start - dropped_end;
     }
     const struct shard_archive *archive = archive_told(shard);

@@ -191,6 +191,8 @@ struct shard {
     struct shard_compaction *compaction; /* base.h; NULL: it has not been needed */
     bool is_compacting;                  /* a pass adds to the log's size. The caller's. */
     uint64_t compacted_ordinal;          /* as in CompactedLink. The caller's. */
+    /* The base with the cut `base_end_cut` has no record from `base_end` on. The caller's. */
+    uint64_t base_end, base_end_cut;
 
     /* Of encryption, in the epoch that we lead (broker/storage/crypt/crypt.h). */
     struct shard_salt {
