@@ -10,7 +10,7 @@
 #include "broker/stream/shard/internal.h"
 
 struct shard_compaction {
-    struct floor_gap parts; /* no record lies there; it ends with the last part that we appended */
+    struct floor_gap parts; /* no record lies there; see base_note_batch() */
     uint64_t directory_offset;
     struct buf directory;
 };
@@ -147,6 +147,28 @@ struct floor_gap base_gap_of(const struct shard *shard)
                          : (struct floor_gap){base.end - 1 - base.at.control_before, base.end};
 }
 
+static uint64_t log_records_end(const struct shard *shard, uint64_t below)
+{
+    return shard_log_records(shard->log, below, shard->seal_end).end;
+}
+
+/* A BASE counts the control batches before it, but none follows the chunks of a leader that has died.
+ * And after a restart, the log no longer knows the roll batch at a cut. If those passed for records,
+ * readers that have all records would seem behind, and hold the next pass (C7). */
+void base_note_batch(struct shard *shard, const struct batch_header *h)
+{
+    if (!batch_is_base_part(h) && h->control_type != BATCH_EPOCH_START) {
+        return;
+    }
+    const struct floor_gap gap = base_gap_of(shard);
+    const bool follows = gap.end != 0 && gap.end == h->base_offset;
+    if ((follows || batch_is_base_part(h)) && compaction_of(shard) != NULL) {
+        shard->compaction->parts = (struct floor_gap){
+            follows ? gap.begin : log_records_end(shard, h->base_offset), batch_end(h)};
+        floor_changed(shard);
+    }
+}
+
 /* ---- appending ---- */
 
 NODISCARD static enum status next_base_slot(struct shard *shard, struct replica_slot *slot,
@@ -172,11 +194,6 @@ NODISCARD static enum status next_base_slot(struct shard *shard, struct replica_
     return status == STATUS_OK ? status : error_set(error, status, "%s", status_text(status));
 }
 
-static uint64_t log_records_end(const struct shard *shard)
-{
-    return shard_log_records(shard->log, shard->end, shard->seal_end).end;
-}
-
 enum status shard_put_base(struct shard *shard, struct batch_base base, struct error *error)
 {
     uint8_t batch[BATCH_HEADER_BYTES + BASE_BYTES];
@@ -187,7 +204,8 @@ enum status shard_put_base(struct shard *shard, struct batch_base base, struct e
     }
     status = store_admit_control(shard->set->store, 2 * (BATCH_HEADER_BYTES + EPOCH_START_BYTES));
     if (status == STATUS_OK) {
-        base.control_before = (uint16_t)min_u64(shard->end - log_records_end(shard), UINT16_MAX);
+        base.control_before =
+            (uint16_t)min_u64(shard->end - log_records_end(shard, shard->end), UINT16_MAX);
         const struct batch_slot fields = puts_fill_slot(shard, &slot);
         struct batch_header h;
         batch_make_base(&base, &fields, batch, &h);
@@ -229,18 +247,13 @@ enum status shard_put_base_part(struct shard *shard, const struct base_part *par
     if (status != STATUS_OK) {
         return status;
     }
-    const struct floor_gap gap = {log_records_end(shard), batch_end(&h)};
     const struct bytes pieces[2] = {bytes_of(head, sizeof(head)), payload};
     *put = (struct shard_put){
-        .shard = shard, .base_offset = h.base_offset, .end = gap.end, .done = put->done};
+        .shard = shard, .base_offset = h.base_offset, .end = batch_end(&h), .done = put->done};
     status = puts_propose(shard, &slot, pieces, 2, &h, put);
     if (status != STATUS_OK) {
         shard->salt.epoch = 0; /* its offset goes to another batch: never with the same key */
         return error_set(error, status, "%s", status_text(status));
-    }
-    if (shard->compaction != NULL) {
-        shard->compaction->parts = gap;
-        floor_changed(shard);
     }
     return STATUS_OK;
 }

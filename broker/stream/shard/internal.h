@@ -278,5 +278,7 @@ NODISCARD enum status puts_propose_control(struct shard *shard, const struct rep
 
 /* base.c: the offsets without records that end with the newest batch of compaction. */
 struct floor_gap base_gap_of(const struct shard *shard);
+/* For each batch of the log in its order, on every replica. */
+void base_note_batch(struct shard *shard, const struct batch_header *h);
 /* The log was cut or replaced, or the shard goes. */
 void base_forget(struct shard *shard);

@@ -22,6 +22,7 @@ static void add(struct shard *shard, const struct batch_header *h)
     if (h->control_type == BATCH_FLOOR || h->control_type == BATCH_BASE) {
         floor_changed(shard);
     }
+    base_note_batch(shard, h);
     if (batch_is_recovery(h) && h->generation > shard->producers_generation) {
         shard->lineage_base = h->base_offset;
         shard->generation_before = shard->producers_generation;

@@ -3,6 +3,7 @@
 
 #include "broker/storage/log/identity.h"
 #include "broker/stream/shard/archive.h"
+#include "broker/stream/shard/base.h"
 #include "tests/support/test.h"
 #include "tests/unit/broker/stream/shard/world.h"
 
@@ -152,4 +153,43 @@ TEST(floors_are_not_counted_as_records_and_may_follow_a_seal)
     raise_floor(&w, 1, 10);
     assert_int_equal(shard_deleted_end(shard), shard->commit);
     world_close(&w);
+}
+
+static void expect_ten_records(struct shard *shard)
+{
+    assert_int_equal(shard_count_records(shard, 11, shard->commit), 0);
+    assert_int_equal(shard_log_records(shard->log, shard->commit, 0).end, 11);
+}
+
+TEST(an_unfinished_pass_is_not_counted_as_records_by_the_next_leader)
+{
+    for (int variant = 0; variant < 4; variant++) {
+        const bool restarts = variant % 2 != 0;
+        const int chunks = variant / 2 * 3;
+        const struct base_part part = {BATCH_CHUNK, .payload = bytes_of_string("kept")};
+        struct world w = {0};
+        struct shard *shard = open_with_ten_records(&w);
+        const struct batch_base begun = {.next_cut = shard_next_cut(shard)};
+        assert_int_equal(shard_put_base(shard, begun, NULL), STATUS_OK);
+        world_settle(&w);
+        for (int i = 0; i < chunks; i++) {
+            struct world_put p = {.put.done = count_answer};
+            assert_int_equal(shard_put_base_part(shard, &part, &p.put, &p.error), STATUS_OK);
+            world_settle(&w);
+            assert_int_equal(p.done, 1);
+        }
+        expect_ten_records(shard);
+        if (restarts) {
+            world_restart(&w, 2);
+        }
+        world_elect(&w, 2, 2);
+        shard = world_shard(&w, 2);
+        expect_ten_records(shard);
+        assert_int_equal(shard_put_base(shard, begun, NULL), STATUS_OK);
+        world_settle(&w);
+        expect_ten_records(shard);
+        put_records(&w, 2, 2);
+        assert_int_equal(shard_count_records(shard, 0, shard->commit), 12);
+        world_close(&w);
+    }
 }
