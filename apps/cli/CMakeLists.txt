@@ -16,6 +16,7 @@ foreach(shell IN ITEMS bash zsh)
 endforeach()
 file(CONFIGURE OUTPUT completion_scripts.c CONTENT "${completion_scripts}")
 
+weir_require(YAML yaml-0.1>=0.2)
 weir_library(client_program
     SOURCES common/input.c common/names.c common/place.c common/profile.c common/program.c common/confirm.c common/signals.c common/usage.c common/values.c
             ${CMAKE_CURRENT_BINARY_DIR}/completion_scripts.c common/completion.c
@@ -32,6 +33,8 @@ weir_library(client_program
             data/decoder.c data/pick.c data/print.c data/input.c data/file_input.c data/put.c data/range.c data/tail.c data/dev.c data/worker.c
             queue/admin.c queue/bench.c queue/describe.c queue/inspect.c queue/ledgers.c queue/print.c queue/receive.c
             queue/redrive.c queue/give_up.c queue/send.c queue/work.c
+            setup/apply.c setup/cluster.c setup/deliveries.c setup/export.c setup/file.c setup/grants.c setup/iam.c setup/plan.c setup/queues.c
+            setup/resource.c setup/sql.c setup/step.c setup/streams.c setup/targets.c setup/topics.c setup/tree.c
             rejected/change.c rejected/list.c rejected/search.c
             sql/applications.c sql/forecast.c sql/sql.c sql/sql_control.c sql/sql_import.c sql/sql_inspect.c
             sql/sql_columns.c sql/sql_list.c sql/sql_live.c sql/sql_prompt.c sql/sql_show.c usage/command.c usage/report.c
@@ -39,7 +42,8 @@ weir_library(client_program
             delivery/delivery_options.c delivery/delivery_repeat.c delivery/delivery_tools.c delivery/delivery_update.c delivery/target_options.c topic/topic.c
             topic/bulk.c topic/call.c topic/manage.c topic/publish.c cluster/space.c
     LINK access archive archive_recovery_key aws oidc ${CMAKE_DL_LIBS} lib_kafka_topic setting_stream status cli_dev iam iam_rights client_cli client_multilang client_upgrade weir_client
-         analytics_live analytics_definition analytics_configuration analytics_prepare analytics_stated analytics_tables delivery_spec delivery_filter record_details record_search registry rejected topics usage_prices)
+         analytics_live analytics_definition analytics_configuration analytics_prepare analytics_stated analytics_tables delivery_spec delivery_filter record_details record_search registry rejected topics usage_prices
+         PkgConfig::YAML)
 # No file of a command can print users' text raw by leaving out a header.
 foreach(target IN ITEMS client_cli cli_dev client_program)
     target_compile_options(${target} PRIVATE -include apps/cli/common/print.h)

@@ -73,8 +73,7 @@ static void count_open_shards(struct counted_list *all, const Weir__MetadataUpda
     for (size_t i = 0; i < update->n_shards; i++) {
         const Weir__ShardInfo *shard = update->shards[i];
         struct open_count *count = count_of(&all->list, shard->stream);
-        if (count != NULL && !shard->waiting && shard->phase != WEIR__SHARD_PHASE__SHARD_SEALED &&
-            shard->phase != WEIR__SHARD_PHASE__SHARD_DELETED) {
+        if (count != NULL && admin_shard_is_open(shard)) {
             count->shards++;
         }
     }

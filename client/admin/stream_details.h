@@ -30,6 +30,12 @@ enum weir_status admin_stream_compact(struct weir_client *client, const char *na
                                       const struct weir_kafka_change *how,
                                       struct weir_error *error);
 
+static inline bool admin_shard_is_open(const Weir__ShardInfo *shard)
+{
+    return !shard->waiting && shard->phase != WEIR__SHARD_PHASE__SHARD_SEALED &&
+           shard->phase != WEIR__SHARD_PHASE__SHARD_DELETED;
+}
+
 /* For a result of weir_stream_list(): how many shards of list->streams[index] take records. */
 uint32_t admin_open_shards(const struct weir_stream_list *list, size_t index);
 /* The same: whether it is a Kafka topic. */

@@ -23,8 +23,10 @@ static void get(struct controller *c, struct session_call *call, const Weir__Que
     AUTO(arena_release) struct arena arena = {0};
     Weir__QueueControlReply reply = WEIR__QUEUE_CONTROL_REPLY__INIT;
     reply.row = db_queue_find(c->db, in->queue, in->name, &arena);
-    if (reply.row != NULL && call->caller.role == RPC_ROLE_USER) {
-        reply.row->n_tags = 0; /* they have a permission of their own */
+    if (reply.row != NULL && reply.row->n_tags > 0 && call->caller.role == RPC_ROLE_USER &&
+        !rights_probe(c, call, ACCESS_sqs_ListQueueTags,
+                      rights_queue(c, reply.row->name, reply.row))) {
+        reply.row->n_tags = 0;
     }
     if (reply.row == NULL && db_error(c->db)->status == STATUS_OK) {
         session_reply_error(call, STATUS_NOT_FOUND, NULL, COMMAND_NO_QUEUE);

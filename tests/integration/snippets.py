@@ -92,6 +92,9 @@ TYPED = [
     Typed("docs/start.md", "weir topic create", "MessageId"),
     Typed("docs/start.md", "weir-local down"),
 
+    Typed("docs/using/setup-files.md", "streams:", run="cp typed weir.yaml"),
+    Typed("docs/using/setup-files.md", "targets:", "1 to create", run="STORE_URL=https://127.0.0.1:9 STORE_KEY_ID=id weirctl plan typed || test $? = 7"),
+
     Typed("docs/internals/sql.md", "CREATE TABLE", run="cp typed totals.sql"),
 
     Typed("docs/operating/archive.md", "mkdir"),

@@ -1,7 +1,10 @@
 /* The commands that change the archive, and what is archived. */
+#include "apps/cli/archive/change.h"
+
 #include "apps/cli/archive/recovery_key.h"
 #include "apps/cli/common/values.h"
 #include "base/cleanup.h"
+#include "client/admin/admin.h"
 #include "client/admin/whole.h"
 #include "lib/archive/location.h"
 
@@ -59,26 +62,39 @@ static void read_coverage(struct values *values, struct weir_archive_change *cha
     }
 }
 
+void archive_read_settings(struct values *values, struct archive_location *location,
+                           Weir__ArchiveSettings *out)
+{
+    const char *limit = values_text(values, "--max-behind");
+    out->max_behind_ms =
+        limit != NULL && strcmp(limit, "off") == 0
+            ? UINT64_MAX
+            : period(values, "--max-behind", SECOND_MS, SECOND_MS, ARCHIVE_KEEP_MS_MAX);
+    struct error bad = {0};
+    enum status status = archive_location_read(values_text(values, "--bucket"),
+                                               values_text(values, "--prefix"), location, &bad);
+    values_require(values, status == STATUS_OK, "%s", bad.text);
+    out->target = admin_text(values_text(values, "--target"));
+    out->bucket = location->bucket;
+    out->prefix = location->prefix;
+    out->lag_ms = period(values, "--lag", SECOND_MS, ARCHIVE_LAG_MS_MIN, ARCHIVE_LAG_MS_MAX);
+    out->keep_ms = period(values, "--keep", HOUR_MS, ARCHIVE_KEEP_MS_MIN, ARCHIVE_KEEP_MS_MAX);
+}
+
 int run_archive_set(struct program *program, const char *const *words)
 {
     (void)words;
     struct values values = {.program = program};
     struct archive_location location;
-    const char *limit = values_text(&values, "--max-behind");
-    uint64_t max_behind_ms =
-        limit != NULL && strcmp(limit, "off") == 0
-            ? UINT64_MAX
-            : period(&values, "--max-behind", SECOND_MS, SECOND_MS, ARCHIVE_KEEP_MS_MAX);
-    struct error bad = {0};
-    enum status status = archive_location_read(values_text(&values, "--bucket"),
-                                               values_text(&values, "--prefix"), &location, &bad);
-    values_require(&values, status == STATUS_OK, "%s", bad.text);
+    Weir__ArchiveSettings given = WEIR__ARCHIVE_SETTINGS__INIT;
+    archive_read_settings(&values, &location, &given);
+    uint64_t max_behind_ms = given.max_behind_ms;
     struct weir_archive_change change = {.action = WEIR_ARCHIVE_SET,
                                          .target = values_text(&values, "--target"),
                                          .bucket = location.bucket,
-                                         .prefix = location.prefix};
-    change.lag_ms = period(&values, "--lag", SECOND_MS, ARCHIVE_LAG_MS_MIN, ARCHIVE_LAG_MS_MAX);
-    change.keep_ms = period(&values, "--keep", HOUR_MS, ARCHIVE_KEEP_MS_MIN, ARCHIVE_KEEP_MS_MAX);
+                                         .prefix = location.prefix,
+                                         .lag_ms = given.lag_ms,
+                                         .keep_ms = given.keep_ms};
     read_coverage(&values, &change);
     values_require(&values,
                    change.action != WEIR_ARCHIVE_SET || change.target != NULL ||

@@ -1,10 +1,29 @@
 /* weirctl cluster limits. */
+#include "apps/cli/cluster/limits.h"
+
 #include <string.h>
 
 #include "apps/cli/common/values.h"
 #include "base/cleanup.h"
 #include "client/admin/admin.h"
 #include "proto/schema/cluster_limits.h"
+
+const struct cluster_limit cluster_limit_options[CLUSTER_LIMIT_COUNT] = {
+    {"open_shards", "--open-shards", offsetof(Weir__ClusterLimits, shard_limit)},
+    {"on_demand_streams", "--on-demand-streams",
+     offsetof(Weir__ClusterLimits, on_demand_stream_limit)},
+    {"creating_streams", "--creating-streams",
+     offsetof(Weir__ClusterLimits, creating_stream_limit)},
+    {"stream_consumers", "--stream-consumers", offsetof(Weir__ClusterLimits, consumer_limit)},
+};
+
+uint32_t cluster_limit_read(struct values *values, const char *option)
+{
+    const char *text = values_text(values, option);
+    return text != NULL && strcmp(text, "none") == 0
+               ? UINT32_MAX
+               : (uint32_t)values_number(values, option, 1, INT32_MAX, 0);
+}
 
 struct row {
     const char *name, *option;
@@ -83,21 +102,16 @@ int run_cluster_limits(struct program *program, const char *const *words)
 {
     (void)words;
     Weir__ClusterLimits limits = WEIR__CLUSTER_LIMITS__INIT;
-    const struct row rows[] = {
-        {"open_shards", "--open-shards", &limits.shard_limit},
-        {"on_demand_streams", "--on-demand-streams", &limits.on_demand_stream_limit},
-        {"creating_streams", "--creating-streams", &limits.creating_stream_limit},
-        {"stream_consumers", "--stream-consumers", &limits.consumer_limit},
-        {0},
-    };
+    struct row rows[CLUSTER_LIMIT_COUNT + 1] = {{0}};
+    for (size_t i = 0; i < CLUSTER_LIMIT_COUNT; i++) {
+        const struct cluster_limit *limit = &cluster_limit_options[i];
+        rows[i] = (struct row){limit->name, limit->option, cluster_limit_in(&limits, limit)};
+    }
     struct values values = {.program = program};
     bool changes = false;
     for (const struct row *row = rows; row->name != NULL; row++) {
-        const char *text = values_text(&values, row->option);
-        *row->value = text != NULL && strcmp(text, "none") == 0
-                          ? UINT32_MAX
-                          : (uint32_t)values_number(&values, row->option, 1, INT32_MAX, 0);
-        changes = changes || text != NULL;
+        *row->value = cluster_limit_read(&values, row->option);
+        changes = changes || values_text(&values, row->option) != NULL;
     }
     int code = values_finish(&values);
     if (code != EXIT_CODE_OK) {

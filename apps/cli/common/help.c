@@ -31,6 +31,7 @@ static const struct command_option exit_codes[] = {
     {"4", "the cluster did not respond in time, or the outcome is unknown"},
     {"5", "the resource already exists"},
     {"6", "permission denied, by the certificate's role or by a policy"},
+    {"7", "of plan: the cluster differs from the file"},
     {NULL, NULL},
 };
 

@@ -46,6 +46,12 @@ enum status input_read_text(const struct program *program, const char *path, siz
     AUTO(encoding_release)
     struct encoding encoding = {.name = args_given(&program->args, INPUT_ENCODING, 0)};
     struct error why;
+    const char *given = program_text(program, path);
+    if (given != NULL) {
+        return buf_append(out, given, strnlen(given, most)) == STATUS_OK
+                   ? STATUS_OK
+                   : error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
     enum status status = input_read(path, most, out);
     if (status != STATUS_OK || out->size == most) {
         return status == STATUS_OK ? status : fail_with_errno(path, status, error);

@@ -61,6 +61,22 @@ uint32_t program_left_ms(const struct program *program)
     return program->until_ms > now_ms ? (uint32_t)(program->until_ms - now_ms) : 0;
 }
 
+const char *program_text(const struct program *program, const char *name)
+{
+    const struct program_text *one = program->texts;
+    while (one != NULL && one->name != NULL && strcmp(one->name, name) != 0) {
+        one++;
+    }
+    return one == NULL ? NULL : one->text;
+}
+
+const char *program_variable(const struct program *program, const char *name)
+{
+    char marked[64];
+    (void)snprintf(marked, sizeof(marked), "$%s", name);
+    return program->texts == NULL ? getenv(name) : program_text(program, marked);
+}
+
 static bool progress_is_shown;
 
 void program_progress_end(void)

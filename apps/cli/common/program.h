@@ -16,6 +16,12 @@ enum exit_code {
     EXIT_CODE_UNAVAILABLE = 4,
     EXIT_CODE_EXISTS = 5,
     EXIT_CODE_DENIED = 6,
+    EXIT_CODE_DIFFERS = 7, /* of plan */
+};
+
+/* What `apply` gives a command in place of a file, or of a variable if the name begins with $. */
+struct program_text {
+    const char *name, *text;
 };
 
 /* The command line of either program. */
@@ -27,6 +33,7 @@ struct program {
     uint32_t timeout_ms;
     uint64_t until_ms; /* --timeout was given: all of the command ends then (program_left_ms()) */
     struct weir_client *client;
+    const struct program_text *texts; /* ends with a NULL name; or NULL */
     /* Options. Those without a field here are read with args_given(). */
     char *const *rest; /* the program to run, after "--"; or NULL */
     const char *worker, *records_max, *answer_within;
@@ -77,6 +84,11 @@ NODISCARD enum status program_parse(struct program *program, const struct comman
  * the first call completes from the profile. That call must precede other threads. */
 WEIR_NODISCARD enum weir_status program_connect(const struct program *program,
                                                 struct weir_client **out, struct weir_error *error);
+
+/* One of program->texts; or NULL. */
+const char *program_text(const struct program *program, const char *name);
+/* As getenv(), but a command with texts does not see the real environment. */
+const char *program_variable(const struct program *program, const char *name);
 
 /* The settings of the `weir dev` on the default port, if one runs. Main thread only. */
 bool program_find_dev(struct weir_options *out);

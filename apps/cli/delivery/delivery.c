@@ -9,6 +9,7 @@
 #include "apps/cli/queue/queue.h"
 #include "base/minmax.h"
 #include "lib/delivery/spec/match.h"
+#include "lib/delivery/spec/options.h"
 #include "lib/delivery/spec/usable.h"
 
 /* ---- changes ---- */
@@ -130,12 +131,15 @@ static int check_queue(const struct program *program, bool is_new, struct spec *
     return code;
 }
 
-static enum status complete_spec(const struct program *program, bool is_new, enum target_type type,
-                                 struct spec *spec, struct error *error)
+enum status delivery_complete_spec(const struct program *program, bool is_new,
+                                   enum target_type type, struct spec *spec, struct error *error)
 {
     enum status status = delivery_fit_options(program, is_new, type, spec, error);
+    const char *initial = program_text(program, DELIVERY_INITIAL_COLUMNS);
     if (status == STATUS_OK && strcmp(spec->columns, "auto") == 0) {
-        status = delivery_infer_columns(program, spec, error);
+        status = initial == NULL ? delivery_infer_columns(program, spec, error)
+                                 : spec_option_set(spec_option_find(bytes_of_string("columns")),
+                                                   initial, spec, error);
     }
     status = status == STATUS_OK ? spec_check(spec, error) : status;
     status = status == STATUS_OK ? spec_check_usable(spec, error) : status;
@@ -150,7 +154,7 @@ static int check_names(struct program *program, bool is_new, struct spec *spec)
     int code = delivery_find_target(program, spec->target, &target);
     struct error why;
     if (code == EXIT_CODE_OK &&
-        complete_spec(program, is_new, target.type, spec, &why) != STATUS_OK) {
+        delivery_complete_spec(program, is_new, target.type, spec, &why) != STATUS_OK) {
         return program_fail(program, WEIR_INVALID, "%s", why.text);
     }
     code = code == EXIT_CODE_OK

@@ -21,6 +21,12 @@ NODISCARD enum status delivery_read_options(const struct program *program, bool 
 NODISCARD enum status delivery_fit_options(const struct program *program, bool is_new,
                                            enum target_type type, struct spec *spec,
                                            struct error *error);
+/* The second of them, and the checks of the whole definition. For --columns auto it samples the stream,
+ * unless the program has this text, with the columns to begin with. */
+#define DELIVERY_INITIAL_COLUMNS "initial-columns"
+NODISCARD enum status delivery_complete_spec(const struct program *program, bool is_new,
+                                             enum target_type type, struct spec *spec,
+                                             struct error *error);
 /* Sets one option, if it is given. `name` has no "--". */
 NODISCARD enum status delivery_take_option(const struct program *program, const char *name,
                                            struct spec *spec, struct error *error);
@@ -48,3 +54,6 @@ bool delivery_reads_queue(const struct program *program, const char *name);
 /* Reads a target without its secrets, or prints why it cannot. Returns the exit code. */
 struct target;
 int delivery_find_target(struct program *program, const char *name, struct target *out);
+/* The target that `delivery target create` would store. Calls no cluster. INVALID. */
+NODISCARD enum status delivery_take_target(const struct program *program, struct target *out,
+                                           struct error *error);

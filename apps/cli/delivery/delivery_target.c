@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "apps/cli/common/input.h"
 #include "apps/cli/common/values.h"
 #include "apps/cli/delivery/delivery.h"
 #include "apps/cli/delivery/target_options.h"
@@ -12,20 +13,21 @@
 #include "lib/delivery/spec/usable.h"
 #include "proto/schema/upgrade.pb-c.h"
 
-static enum status read_authority(const char *path, struct target *out, struct error *error)
+static enum status read_authority(const struct program *program, struct target *out,
+                                  struct error *error)
 {
-    FILE *file = path == NULL ? NULL : fopen(path, "rbe");
-    if (file == NULL) {
-        return path == NULL ? STATUS_OK
-                            : error_set(error, STATUS_NOT_FOUND, "%s cannot be read", path);
-    }
-    size_t size = fread(out->authority, 1, sizeof(out->authority), file);
-    (void)fclose(file);
-    if (size == sizeof(out->authority)) {
+    AUTO(buf_release) struct buf text = {0};
+    const char *path = program->delivery.authority;
+    enum status status = path == NULL
+                             ? STATUS_OK
+                             : input_read_text(program, path, sizeof(out->authority), &text, error);
+    if (status == STATUS_OK && text.size >= sizeof(out->authority)) {
         return error_set(error, STATUS_TOO_LARGE, "%s is too large for a CA certificate", path);
     }
-    out->authority[size] = '\0';
-    return STATUS_OK;
+    if (status == STATUS_OK && text.size > 0) {
+        memcpy(out->authority, text.data, text.size);
+    }
+    return status;
 }
 
 /* Without a value, `out` stays as it is. */
@@ -67,7 +69,8 @@ static const char *find_address(const struct program *program, enum target_type 
 static enum status take_keys(const struct program *program, const struct before *before,
                              struct target *out, struct error *error)
 {
-    const char *key = getenv("AWS_ACCESS_KEY_ID"), *secret = getenv("AWS_SECRET_ACCESS_KEY");
+    const char *key = program_variable(program, "AWS_ACCESS_KEY_ID"),
+               *secret = program_variable(program, "AWS_SECRET_ACCESS_KEY");
     bool has_key = key != NULL && key[0] != '\0', has_secret = secret != NULL && secret[0] != '\0';
     bool had_keys = before != NULL && before->has_secrets && before->target.type == out->type &&
                     before->target.region[0] != '\0' && !before->target.worker_credentials;
@@ -95,8 +98,8 @@ static enum status take_keys(const struct program *program, const struct before 
     } texts[] = {
         {key, "AWS_ACCESS_KEY_ID", out->access_key, sizeof(out->access_key)},
         {secret, "AWS_SECRET_ACCESS_KEY", out->secret, sizeof(out->secret)},
-        {has_secret ? getenv("AWS_SESSION_TOKEN") : NULL, "AWS_SESSION_TOKEN", out->session_token,
-         sizeof(out->session_token)},
+        {has_secret ? program_variable(program, "AWS_SESSION_TOKEN") : NULL, "AWS_SESSION_TOKEN",
+         out->session_token, sizeof(out->session_token)},
     };
     enum status status = STATUS_OK;
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]) && status == STATUS_OK; i++) {
@@ -106,10 +109,12 @@ static enum status take_keys(const struct program *program, const struct before 
 }
 
 /* Who we are to it: in the environment, so that no list of processes shows it. */
-static const char *secret_of(const struct target *target)
+static const char *secret_of(const struct program *program, const struct target *target)
 {
-    const char *own = getenv("WEIR_ENDPOINT_KEY");
-    return own != NULL || !target_traits(target)->is_database ? own : getenv("PGPASSWORD");
+    const char *own = program_variable(program, "WEIR_ENDPOINT_KEY");
+    return own != NULL || !target_traits(target)->is_database
+               ? own
+               : program_variable(program, "PGPASSWORD");
 }
 
 /* scheme://user:password@host/: as people have it, taken apart. */
@@ -149,8 +154,8 @@ static enum status take_endpoint(const struct program *program, struct target *o
         status = take_text(program->delivery.user, "--user", out->access_key,
                            sizeof(out->access_key), error);
     }
-    return status == STATUS_OK ? take_text(secret_of(out), "WEIR_ENDPOINT_KEY", out->secret,
-                                           sizeof(out->secret), error)
+    return status == STATUS_OK ? take_text(secret_of(program, out), "WEIR_ENDPOINT_KEY",
+                                           out->secret, sizeof(out->secret), error)
                                : status;
 }
 
@@ -193,7 +198,7 @@ static enum status take_options(const struct program *program, struct target *ou
     out->worker_credentials = values_text(&values, "--worker-credentials") != NULL;
     *error = values.error;
     enum status status = error->status;
-    status = status == STATUS_OK ? read_authority(program->delivery.authority, out, error) : status;
+    status = status == STATUS_OK ? read_authority(program, out, error) : status;
     for (size_t i = 0; i < sizeof(texts) / sizeof(*texts) && status == STATUS_OK; i++) {
         status = take_text(values_text(&values, texts[i].option), texts[i].option, texts[i].out,
                            texts[i].size, error);
@@ -204,7 +209,7 @@ static enum status take_options(const struct program *program, struct target *ou
 static enum status take_catalog(const struct program *program, struct target *out,
                                 struct error *error)
 {
-    const char *secret = secret_of(out);
+    const char *secret = secret_of(program, out);
     if (program->delivery.region != NULL || program->delivery.path_style) {
         return error_set(error, STATUS_INVALID,
                          "--region and --path-style are options of the target that --store names");
@@ -286,6 +291,13 @@ static enum status take_target(const struct program *program, const struct befor
     status = status == STATUS_OK ? target_check(out, error) : status;
     status = status == STATUS_OK ? target_options_check(program, out, error) : status;
     return status == STATUS_OK ? check_usable(before, out, error) : status;
+}
+
+enum status delivery_take_target(const struct program *program, struct target *out,
+                                 struct error *error)
+{
+    memset(out, 0, sizeof(*out));
+    return take_target(program, NULL, out, error);
 }
 
 static bool has_secret(const struct target *target)

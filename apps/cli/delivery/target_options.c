@@ -1,5 +1,6 @@
 #include "apps/cli/delivery/target_options.h"
 
+#include <inttypes.h>
 #include <stddef.h>
 #include <string.h>
 
@@ -174,4 +175,38 @@ bool target_options_change(const struct program *program)
         changes = changes || is_given(program, &options[i]);
     }
     return changes;
+}
+
+bool target_option_exists(const char *name)
+{
+    for (size_t i = 0; i < OPTION_COUNT; i++) {
+        if (strcmp(options[i].name + strlen("--"), name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+const char *target_option_show(size_t index, const struct target *target, char number[24],
+                               const char **out_value)
+{
+    if (index >= OPTION_COUNT) {
+        return NULL;
+    }
+    const struct option *option = &options[index];
+    const char *member = (const char *)target + option->offset;
+    uint64_t value = 0;
+    if (option->size <= sizeof(value)) { /* no text is so short; little-endian */
+        memcpy(&value, member, option->size);
+    }
+    (void)snprintf(number, 24, "%" PRIu64, value);
+    *out_value = !option->applies(target)                          ? ""
+                 : option->size > sizeof(value)                    ? member
+                 : value == 0                                      ? ""
+                 : option->offset == offsetof(struct target, sse)  ? target_sse_words[value]
+                 : option->offset == offsetof(struct target, auth) ? target_auth_words[value]
+                 : option->offset == offsetof(struct target, rejects_unknown_ids) ? "reject"
+                 : option->size == sizeof(bool)                                   ? "true"
+                                                                                  : number;
+    return option->name + strlen("--");
 }

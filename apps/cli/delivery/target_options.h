@@ -16,3 +16,10 @@ NODISCARD enum status target_options_check(const struct program *program,
 
 /* Whether the command line gives or unsets any of them. */
 bool target_options_change(const struct program *program);
+
+/* Whether --unset takes this name. */
+bool target_option_exists(const char *name);
+/* The name of the option with this index, without its dashes; NULL after the last one. *out_value is
+ * "" for its default, and "true" for a flag that is set. It is borrowed from `target` or `number`. */
+const char *target_option_show(size_t index, const struct target *target, char number[24],
+                               const char **out_value);

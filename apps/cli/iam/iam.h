@@ -30,6 +30,13 @@ unsigned iam_try_create_user(const struct program *program, const char *name);
 /* weirctl iam allow. A dry run only checks the words: WHO, VERB and NAME. */
 int iam_allow(struct program *program, const char *const *words, bool is_dry_run);
 
+/* The document that it would store, in the arena; the exit code. */
+int iam_grant_policy(const struct program *program, const char *const *words, struct arena *arena,
+                     const char **out);
+/* The name of that policy, in the arena. NULL: there is no such verb. */
+const char *iam_grant_name(const char *verb, const char *what, struct arena *arena);
+const char *iam_verb_at(size_t index); /* NULL after the last */
+
 /* The list of all policies that apply to somebody, in the arena. NULL: the cluster did not tell. */
 const struct node *iam_policies_of(const struct program *program, const struct who *who,
                                    struct arena *arena);

@@ -310,8 +310,7 @@ static int import_row(struct import *import, const struct kind *kind, const stru
     return code;
 }
 
-/* The version that is in force. */
-static const char *document_of(struct arena *arena, const struct node *policy)
+const char *account_document(struct arena *arena, const struct node *policy)
 {
     NODE_FOR_EACH(version, node_get(policy, "PolicyVersionList"))
     {
@@ -322,27 +321,34 @@ static const char *document_of(struct arena *arena, const struct node *policy)
     return "";
 }
 
-/* Room for one more version: the oldest that is not in force goes. */
-static int make_room(struct import *import, const char *arn, const struct node *there)
+const char *account_version_to_drop(struct arena *arena, const struct node *policy)
 {
     enum { VERSIONS_MAX = 5 };
-    const struct node *versions = node_get(there, "PolicyVersionList"), *oldest = NULL;
+    const struct node *versions = node_get(policy, "PolicyVersionList"), *oldest = NULL;
     NODE_FOR_EACH(version, versions)
     {
-        bool in_force = strcmp(iam_member(import->arena, version, "IsDefaultVersion"), "true") == 0;
-        const char *made = iam_member(import->arena, version, "CreateDate");
-        if (!in_force && (oldest == NULL ||
-                          strcmp(made, iam_member(import->arena, oldest, "CreateDate")) <= 0)) {
+        bool in_force = strcmp(iam_member(arena, version, "IsDefaultVersion"), "true") == 0;
+        const char *made = iam_member(arena, version, "CreateDate");
+        if (!in_force &&
+            (oldest == NULL || strcmp(made, iam_member(arena, oldest, "CreateDate")) <= 0)) {
             oldest = version;
         }
     }
-    if (versions == NULL || versions->count < VERSIONS_MAX || oldest == NULL) {
+    return versions == NULL || versions->count < VERSIONS_MAX || oldest == NULL
+               ? NULL
+               : iam_member(arena, oldest, "VersionId");
+}
+
+static int make_room(struct import *import, const char *arn, const struct node *there)
+{
+    const char *version = account_version_to_drop(import->arena, there);
+    if (version == NULL) {
         return EXIT_CODE_OK;
     }
     struct form_text form = {0};
     form_add(&form, "Action", "DeletePolicyVersion");
     form_add(&form, "PolicyArn", arn);
-    form_add(&form, "VersionId", iam_member(import->arena, oldest, "VersionId"));
+    form_add(&form, "VersionId", version);
     return ask(import, &form);
 }
 
@@ -350,7 +356,7 @@ static int import_policy(struct import *import, const struct node *policy)
 {
     const char *name = iam_member(import->arena, policy, "PolicyName");
     const char *arn = iam_member(import->arena, policy, "Arn");
-    const char *text = document_of(import->arena, policy);
+    const char *text = account_document(import->arena, policy);
     const struct node *there = find_there(import, "Policies", "PolicyName", name);
     struct form_text form = {0};
     if (strncmp(arn, RIGHTS_BUILTIN_ARN, strlen(RIGHTS_BUILTIN_ARN)) == 0) {
@@ -361,7 +367,7 @@ static int import_policy(struct import *import, const struct node *policy)
         form_add(&form, "PolicyName", name);
         form_add(&form, "PolicyDocument", text);
         add_facts(import, &form, policy);
-    } else if (strcmp(document_of(import->arena, there), text) == 0) {
+    } else if (strcmp(account_document(import->arena, there), text) == 0) {
         return EXIT_CODE_OK;
     } else {
         const char *own = iam_member(import->arena, there, "Arn");

@@ -306,15 +306,26 @@ static void warn_of_dropped(const struct program *program, const char *name,
     }
 }
 
-int iam_allow(struct program *program, const char *const *words, bool is_dry_run)
+const char *iam_verb_at(size_t index)
+{
+    return index < sizeof(verbs) / sizeof(verbs[0]) ? verbs[index].name : NULL;
+}
+
+const char *iam_grant_name(const char *verb, const char *what, struct arena *arena)
+{
+    char name[POLICY_NAME_BYTES];
+    if (find_verb(verb) == NULL) {
+        return NULL;
+    }
+    write_policy_name(find_verb(verb), what, name);
+    return text_or_empty(arena_copy(arena, bytes_of_string(name)));
+}
+
+int iam_grant_policy(const struct program *program, const char *const *words, struct arena *arena,
+                     const char **out)
 {
     const struct verb *verb = find_verb(words[1]);
     const char *tables = program->delivery.table;
-    struct who who = iam_who(words[0]);
-    struct form_text form = {0};
-    struct arena arena = {0};
-    const struct node *root;
-    char name[POLICY_NAME_BYTES];
     if (verb == NULL) {
         return no_verb(program, words[1]);
     }
@@ -340,13 +351,23 @@ int iam_allow(struct program *program, const char *const *words, bool is_dry_run
         return program_fail(program, WEIR_INVALID,
                             "--app and --table apply only to read, not to %s", verb->name);
     }
-    const char *document = NULL;
-    int code = EXIT_CODE_OK;
     if (verb->is_team) {
-        code = team_policy_write(program, words[2], &arena, &document);
-    } else {
-        document = write_policy(program, verb, words[2], queue_id, &arena);
+        return team_policy_write(program, words[2], arena, out);
     }
+    *out = write_policy(program, verb, words[2], queue_id, arena);
+    return EXIT_CODE_OK;
+}
+
+int iam_allow(struct program *program, const char *const *words, bool is_dry_run)
+{
+    const struct verb *verb = find_verb(words[1]);
+    struct who who = iam_who(words[0]);
+    struct form_text form = {0};
+    struct arena arena = {0};
+    const struct node *root;
+    const char *document = NULL;
+    char name[POLICY_NAME_BYTES];
+    int code = iam_grant_policy(program, words, &arena, &document);
     if (code != EXIT_CODE_OK || is_dry_run) {
         arena_release(&arena);
         return code;

@@ -103,7 +103,7 @@ static const char *read_name_or_none(const struct values *values, const char *op
     return text == NULL || strcmp(text, "none") == 0 ? "" : text;
 }
 
-static void read_settings(struct values *values, const char *name, struct weir_queue_settings *out)
+void queue_read_settings(struct values *values, const char *name, struct weir_queue_settings *out)
 {
     static const struct {
         const char *option;
@@ -163,7 +163,7 @@ int run_queue_create(struct program *program, const char *const *words)
                                          .name = words[0],
                                          .from = place.from,
                                          .timestamp_ms = place.timestamp_ms};
-    read_settings(&values, words[0], &request.settings);
+    queue_read_settings(&values, words[0], &request.settings);
     return change(&values, &request);
 }
 
@@ -195,7 +195,7 @@ int run_queue_update(struct program *program, const char *const *words)
 {
     struct values values = {.program = program};
     struct weir_queue_request request = {.action = WEIR_QUEUE_SET, .name = words[0]};
-    read_settings(&values, words[0], &request.settings);
+    queue_read_settings(&values, words[0], &request.settings);
     values_require(&values, request.settings.given != 0,
                    "no setting is given; see 'weir queue update --help'");
     if (values.error.status == STATUS_OK && !confirm_queue_retention(program, &request)) {

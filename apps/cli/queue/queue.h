@@ -23,6 +23,10 @@ int queue_count(const struct program *program, const char *name, struct queue_to
 int queue_print_outcome(const struct program *program, const char *name, const char *key,
                         uint64_t value);
 
+/* The options of `queue create` and `queue update`, for the queue of this name. */
+struct values;
+void queue_read_settings(struct values *values, const char *name, struct weir_queue_settings *out);
+
 /* ---- print.c ---- */
 
 /* "in-flight"; "" for WEIR_MESSAGE_ANY and for unknown states. */

@@ -63,6 +63,13 @@ struct sql_source {
 /* Checks and starts an application, at --from; the exit code. */
 int sql_create(struct program *program, const char *name, const struct sql_source *source);
 
+/* For the command line of `sql update --dry-run`: how many operators would lose their state. Prints only
+ * errors and warnings; the exit code. */
+int sql_count_losses(struct program *program, const char *const *words, size_t *out);
+/* The TASKS of `sql scale`; the exit code. */
+struct parallelism;
+int sql_read_parallelism(struct program *program, const char *text, struct parallelism *out);
+
 /* The newest body of an application, which borrows from the arena and from *out; the exit code. The
  * caller frees *out. */
 int sql_get_body(struct program *program, const char *name, struct weir_definitions **out,

@@ -14,6 +14,7 @@
 #include "apps/cli/sql/applications.h"
 #include "apps/cli/sql/forecast.h"
 #include "apps/cli/sql/sql.h"
+#include "base/check.h"
 #include "base/clock.h"
 
 /* ---- definitions ---- */
@@ -253,7 +254,7 @@ static int set_start(struct program *program, struct sql_start *out)
 }
 
 /* "auto", "8" or "6+2" */
-static int read_parallelism(struct program *program, const char *text, struct parallelism *out)
+int sql_read_parallelism(struct program *program, const char *text, struct parallelism *out)
 {
     char first[8];
     const char *plus = strchr(text, '+');
@@ -276,7 +277,7 @@ static int read_parallelism(struct program *program, const char *text, struct pa
 static int set_tasks(struct program *program, struct definition_body *body)
 {
     const char *text = args_given(&program->args, "--tasks", 0);
-    return text ? read_parallelism(program, text, &body->parallelism) : EXIT_CODE_OK;
+    return text ? sql_read_parallelism(program, text, &body->parallelism) : EXIT_CODE_OK;
 }
 
 /* Before tables are stored for an application that cannot be created. */
@@ -373,7 +374,7 @@ static bool wait_for_worker(struct program *program, const char *name)
 }
 
 /* It goes on where it was: only --from begins anew. Without `path`, it keeps its SQL. */
-static int update(struct program *program, const char *name, const char *path)
+static int update(struct program *program, const char *name, const char *path, size_t *out_lost)
 {
     AUTO(arena_release) struct arena arena = {0};
     AUTO(draft_release)
@@ -412,21 +413,29 @@ static int update(struct program *program, const char *name, const char *path)
             delete_tables(program, &body, draft.is_upgrade ? &body : NULL);
         }
     }
-    exit_code = exit_code == EXIT_CODE_OK ? forecast_print(program, name, draft.version,
-                                                           draft.is_dry_run, &draft.forecast)
-                                          : exit_code;
+    if (out_lost != NULL) {
+        *out_lost = draft.forecast.lost;
+    } else if (exit_code == EXIT_CODE_OK) {
+        exit_code = forecast_print(program, name, draft.version, draft.is_dry_run, &draft.forecast);
+    }
     weir_definitions_free(old);
     return exit_code;
 }
 
 int run_sql_update(struct program *program, const char *const *words)
 {
-    return update(program, words[0], words[1]);
+    return update(program, words[0], words[1], NULL);
+}
+
+int sql_count_losses(struct program *program, const char *const *words, size_t *out)
+{
+    CHECK(args_given(&program->args, "--dry-run", 0) != NULL);
+    return update(program, words[0], words[1], out);
 }
 
 int run_sql_upgrade(struct program *program, const char *const *words)
 {
-    return update(program, words[0], NULL);
+    return update(program, words[0], NULL, NULL);
 }
 
 int run_sql_scale(struct program *program, const char *const *words)
@@ -436,7 +445,7 @@ int run_sql_scale(struct program *program, const char *const *words)
     struct weir_definitions *old = NULL;
     struct definition_body body = {0};
     struct parallelism wanted;
-    int exit_code = read_parallelism(program, words[1], &wanted);
+    int exit_code = sql_read_parallelism(program, words[1], &wanted);
     exit_code = exit_code == EXIT_CODE_OK ? sql_get_body(program, words[0], &old, &arena, &body)
                                           : exit_code;
     if (exit_code == EXIT_CODE_OK && memcmp(&wanted, &body.parallelism, sizeof(wanted)) != 0) {

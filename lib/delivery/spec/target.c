@@ -16,8 +16,8 @@ const char *const target_type_words[TARGET_TYPES + 1] = {DESTINATIONS(X) NULL};
 const struct target_traits *const target_types[TARGET_TYPES] = {DESTINATIONS(X)};
 #undef X
 
-static const char *const auth_words[] = {"none", "bearer", "oauth2", "sigv4", NULL};
-static const char *const sse_words[] = {"none", "AES256", "aws:kms", "aws:kms:dsse", NULL};
+const char *const target_auth_words[] = {"none", "bearer", "oauth2", "sigv4", NULL};
+const char *const target_sse_words[] = {"none", "AES256", "aws:kms", "aws:kms:dsse", NULL};
 
 const char *const target_token_parts[TARGET_TOKEN_PARTS] = {
     "session-token",   "session-token-b", "session-token-c", "session-token-d",
@@ -42,13 +42,13 @@ static const struct field fields[] = {
     TEXT(buckets),
     TEXT(functions),
     TEXT(share_with),
-    {"sse", FIELD_CHOICE, offsetof(struct target, sse), 0, sse_words},
+    {"sse", FIELD_CHOICE, offsetof(struct target, sse), 0, target_sse_words},
     TEXT(sse_kms_key),
     {"max_connections", FIELD_NUMBER, offsetof(struct target, max_connections), 0, NULL},
     TEXT(store),
     TEXT(warehouse),
     TEXT(location),
-    {"auth", FIELD_CHOICE, offsetof(struct target, auth), 0, auth_words},
+    {"auth", FIELD_CHOICE, offsetof(struct target, auth), 0, target_auth_words},
     TEXT(oauth_url),
     TEXT(oauth_scope),
     TEXT(signing_name),
@@ -58,8 +58,8 @@ enum { FIELD_COUNT = sizeof(fields) / sizeof(fields[0]) };
 
 bool target_auth_parse(const char *word, enum target_auth *out)
 {
-    for (int i = 0; auth_words[i] != NULL; i++) {
-        if (strcmp(word, auth_words[i]) == 0) {
+    for (int i = 0; target_auth_words[i] != NULL; i++) {
+        if (strcmp(word, target_auth_words[i]) == 0) {
             *out = (enum target_auth)i;
             return true;
         }
@@ -69,8 +69,8 @@ bool target_auth_parse(const char *word, enum target_auth *out)
 
 bool target_sse_parse(const char *word, enum target_sse *out)
 {
-    for (int i = 0; sse_words[i] != NULL; i++) {
-        if (strcmp(word, sse_words[i]) == 0) {
+    for (int i = 0; target_sse_words[i] != NULL; i++) {
+        if (strcmp(word, target_sse_words[i]) == 0) {
             *out = (enum target_sse)i;
             return true;
         }
@@ -84,7 +84,7 @@ void target_choose_sse(const struct target *target, const char *own_key, const c
     bool has_own_key = own_key != NULL && own_key[0] != '\0';
     enum target_sse sse =
         has_own_key && target->sse < TARGET_SSE_KMS ? TARGET_SSE_KMS : target->sse;
-    *out_sse = sse == TARGET_SSE_NONE ? "" : sse_words[sse];
+    *out_sse = sse == TARGET_SSE_NONE ? "" : target_sse_words[sse];
     *out_key = has_own_key ? own_key : target->sse_kms_key;
 }
 

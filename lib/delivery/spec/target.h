@@ -139,6 +139,8 @@ bool registry_take_url(const char **list, char out[TARGET_PATH_BYTES]);
 /* The names of the definition's secrets that hold the parts of the session token, in order. */
 extern const char *const target_token_parts[TARGET_TOKEN_PARTS];
 
+extern const char *const target_auth_words[], *const target_sse_words[]; /* end with NULL */
+
 /* False: it is not none, bearer, oauth2 or sigv4. */
 NODISCARD bool target_auth_parse(const char *word, enum target_auth *out);
 
