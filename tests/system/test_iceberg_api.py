@@ -170,8 +170,7 @@ def test_records_for_a_missing_table_are_backed_up_and_redriven(admin, lakehouse
 
 
 @pytest.mark.parametrize(("reason", "settings"), [
-    ("exactly one table", {"DestinationTableConfigurationList": []}),
-    ("exactly one table", {key: value * 2 for key, value in tables("t").items()}),
+    ("must list every table", {"DestinationTableConfigurationList": []}),
     ("no dot", tables("a.b")),
     ("NAMESPACE.TABLE", tables("a/b")),
     ("without commas", tables("t", UniqueKeys=["a,b"])),

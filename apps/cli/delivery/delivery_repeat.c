@@ -15,6 +15,7 @@
 #include "base/clock.h"
 #include "base/minmax.h"
 #include "lib/delivery/spec/report.h"
+#include "lib/delivery/spec/tables.h"
 #include "lib/delivery/spec/usable.h"
 
 #define REPEAT_SUFFIX "-repeat"
@@ -60,9 +61,10 @@ static int read_original(struct repeat *r)
         bytes_of(list->definitions[0].body, list->definitions[0].body_size), &r->spec, &why);
     weir_definitions_free(list);
     const char *wrong =
-        status != STATUS_OK     ? why.text
-        : r->spec.from_queue    ? "it reads a queue: use 'weir queue replay'"
-        : r->spec.until_ms != 0 ? "it is a repeat itself"
+        status != STATUS_OK                 ? why.text
+        : r->spec.from_queue                ? "it reads a queue: use 'weir queue replay'"
+        : spec_has_several_tables(&r->spec) ? "it routes records to several tables"
+        : r->spec.until_ms != 0             ? "it is a repeat itself"
         : r->spec.into[0] != '\0'
             ? "another cluster takes a shard's records without gaps: rewind it"
         : r->spec.own_target || r->spec.has_mapping || r->spec.has_channel
@@ -114,7 +116,8 @@ static int read_repeat_options(struct repeat *r)
 
 static bool writes_same_place(const struct spec *a, const struct spec *b)
 {
-    return strcmp(a->target, b->target) == 0 && strcasecmp(a->table, b->table) == 0 &&
+    return strcmp(a->target, b->target) == 0 &&
+           (strcasecmp(a->table, b->table) == 0 || spec_has_unique_keys_for(b, a->table)) &&
            (a->table[0] != '\0' ||
             (strcmp(a->bucket, b->bucket) == 0 && strcmp(a->prefix, b->prefix) == 0));
 }
@@ -138,7 +141,7 @@ static int check_neighbours(struct repeat *r)
             continue;
         }
         r->adds_copies |= strcmp(r->other.source, r->spec.source) == 0;
-        if (r->other.unique_keys[0] != '\0') {
+        if (spec_has_unique_keys_for(&r->other, r->spec.table)) {
             code = program_fail(
                 r->program, WEIR_INVALID,
                 "%s has unique keys, so the period's rows would replace newer ones: run weirctl delivery rewind %s --from %s, which ends with each key's latest row, or give another --table",

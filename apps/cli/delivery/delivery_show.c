@@ -8,6 +8,7 @@
 #include "apps/status/judge.h"
 #include "base/cleanup.h"
 #include "lib/delivery/spec/report.h"
+#include "lib/delivery/spec/tables.h"
 #include "lib/record/unmatched.h"
 
 /* Of all workers that deliver a part of it. */
@@ -137,6 +138,17 @@ static void add_counts(struct view *view, struct flow_counts counts)
     view->counts.is_pending_inexact |= view->sum.behind_is_estimate != 0;
 }
 
+static void print_tables(const struct spec *spec)
+{
+    struct spec_table table;
+    for (struct bytes rest = bytes_of_string(spec->tables); spec_next_table(&rest, &table);) {
+        (void)printf("  table       %.*s%s%.*s\n", (int)table.name.size,
+                     (const char *)table.name.data,
+                     table.unique_keys.size > 0 ? ", by the keys " : "",
+                     (int)table.unique_keys.size, (const char *)table.unique_keys.data);
+    }
+}
+
 /* Those that differ from their defaults, and the interval. Adds a member for each, or without `json`
  * prints a line. */
 static void show_options(const struct spec *spec, struct json *json)
@@ -151,6 +163,8 @@ static void show_options(const struct spec *spec, struct json *json)
         }
         if (json != NULL) {
             json_string(json, name, text);
+        } else if (strcmp(name, "table") == 0 && spec_has_several_tables(spec)) {
+            print_tables(spec);
         } else {
             (void)printf("  %-11s %s\n", name, text);
         }

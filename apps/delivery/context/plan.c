@@ -1,6 +1,7 @@
 /* The versions of a definition, as a worker runs them. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "apps/delivery/context/worker.h"
 #include "apps/registry/units.h"
@@ -8,6 +9,7 @@
 #include "base/json_tree.h"
 #include "base/minmax.h"
 #include "lib/delivery/filter/filter.h"
+#include "lib/delivery/spec/tables.h"
 #include "lib/topics/filter.h"
 
 enum {
@@ -83,8 +85,46 @@ void plan_drop(struct plan *plan)
         filter_free(plan->filter);
         columns_release(&plan->columns);
         time_units_drop(plan->spec.time_units);
+        free(plan->tables);
         free(plan);
     }
+}
+
+const struct plan *plan_of_group(const struct plan *plan, const struct group *group)
+{
+    if (plan->table_count == 0 || group->error_type != NULL) {
+        return plan;
+    }
+    size_t at = 0;
+    while (!bytes_equal(group->values[0], bytes_of_string(plan->tables[at].spec.table))) {
+        at++;
+        CHECK(at < plan->table_count); /* route_record() has chosen it under this version */
+    }
+    return &plan->tables[at];
+}
+
+/* The plan is complete otherwise. */
+static enum status copy_for_tables(struct plan *plan, struct error *error)
+{
+    struct spec_table list[SPEC_TABLES_MAX];
+    struct bytes rest = bytes_of_string(plan->spec.tables);
+    size_t count = 0;
+    while (count < SPEC_TABLES_MAX && spec_next_table(&rest, &list[count])) {
+        count++;
+    }
+    struct plan *copies = count == 0 ? NULL : calloc(count, sizeof(*copies));
+    if (count > 0 && copies == NULL) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    for (size_t i = 0; i < count; i++) {
+        memcpy(&copies[i], plan, sizeof(*plan));
+        copies[i].is_one_of_several = true;
+        copies[i].table_number = i;
+        spec_choose_table(&plan->spec, &list[i], &copies[i].spec);
+    }
+    plan->tables = copies;
+    plan->table_count = count;
+    return STATUS_OK;
 }
 
 static enum status write_digest(struct plan *plan, struct error *error)
@@ -169,6 +209,7 @@ static struct plan *plan_make(struct worker *worker, const struct weir_definitio
         status = evaluator_new(&plan->spec, &trial, error);
         evaluator_free(trial);
     }
+    status = status == STATUS_OK ? copy_for_tables(plan, error) : status;
     if (status != STATUS_OK) {
         plan_drop(plan);
         return NULL;

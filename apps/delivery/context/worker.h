@@ -103,7 +103,15 @@ struct plan {
     struct patterns patterns;     /* these three: of a mapping */
     bool scales;                  /* its concurrency follows the queue's backlog */
     char failure_topic_arn[SPEC_NAME_BYTES * 3];
+    /* With several tables, a copy for each that differs only in spec_choose_table(). A copy borrows all
+     * from this plan, is not counted, and has no `tables` itself. */
+    struct plan *tables;
+    size_t table_count;
+    bool is_one_of_several; /* it is such a copy ... */
+    size_t table_number;    /* ... at this place; otherwise 0 */
 };
+/* That of the group's table if there are several; otherwise, and for errors, `plan`. */
+const struct plan *plan_of_group(const struct plan *plan, const struct group *group);
 struct plan *plan_keep(struct plan *plan);
 void plan_drop(struct plan *plan); /* NULL is fine */
 
@@ -133,18 +141,25 @@ void targets_release(struct worker *worker);
 
 enum { TROUBLE_BYTES = REPORT_TROUBLE_BYTES };
 
-/* Of a delivery to an Iceberg table: committer.h. Times are steady. */
+/* What lasts from one commit to a table to the next. It belongs to the lane that commits. */
+struct committed_table {
+    uint64_t name_hash; /* of the table that `upkeep` is for */
+    uint64_t upkeep_ms; /* steady: when the next upkeep is due; 0: no lane has looked yet */
+    struct upkeep upkeep;
+    struct expire_backlog backlog;
+    struct iceberg_cache cache;
+};
+
+/* Of a delivery to Iceberg tables: committer.h. Times are steady. */
 struct committer {
     struct list waiting; /* windows whose files are written */
     pthread_cond_t changed;
     bool is_busy;     /* a lane commits */
     bool is_creating; /* a lane creates the table */
     uint64_t cut_ms, gather_until_ms;
-    uint64_t upkeep_ms;   /* when the table's next upkeep is due; 0: no lane has looked yet */
-    struct upkeep upkeep; /* belongs to the lane that commits */
-    uint64_t snapshots, manifests; /* of the table, at the last commit */
-    struct expire_backlog backlog; /* belongs to the lane that commits */
-    struct iceberg_cache cache;    /* ditto */
+    uint64_t snapshots, manifests; /* at the last commit to the table with most snapshots ... */
+    size_t largest;                /* ... which is this one */
+    struct committed_table tables[SPEC_TABLES_MAX]; /* by plan.table_number */
 };
 
 struct delivery {

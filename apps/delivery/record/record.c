@@ -115,11 +115,20 @@ static struct group *group_of_partition_key(const struct arrival *a)
     return bundle_group(a->bundle, NULL, &value, 1, a->item->arrival_ms);
 }
 
-/* All records stay in one group, in their order. The function's value of a key beats the query's. */
+/* `table` is one of the definition's. */
+static enum status add_to_table(const struct arrival *a, struct bytes table, struct bytes data)
+{
+    size_t count = spec_has_several_tables(a->spec) ? 1 : 0;
+    struct group *group = bundle_group(a->bundle, NULL, &table, count, a->item->arrival_ms);
+    return group == NULL ? STATUS_NO_MEMORY
+                         : bundle_add(a->bundle, group, data, bytes_of("", 0), a->item);
+}
+
+/* The records of a table stay in one group, in their order. The function's value of a key beats the query's. */
 static enum status add_routed(const struct arrival *a, struct bytes data, struct arena *arena)
 {
     AUTO(buf_release) struct buf deletion = {0};
-    struct bytes values[SPEC_KEYS_MAX] = {0};
+    struct bytes values[SPEC_KEYS_MAX] = {0}, table;
     struct error why;
     for (size_t i = 0; i < a->spec->key_count; i++) {
         const struct spec_key *key = &a->spec->keys[i];
@@ -134,15 +143,24 @@ static enum status add_routed(const struct arrival *a, struct bytes data, struct
             return status == STATUS_NO_MEMORY ? status : fail_key(a, data, status);
         }
     }
-    enum status status = route_record(a->spec, values, data, &deletion, &why);
+    enum status status = route_record(a->spec, values, data, &table, &deletion, &why);
     if (status != STATUS_OK) {
         return status == STATUS_INVALID ? fail(a, data, ROUTE_FAILED, why.text) : status;
     }
-    struct group *group = bundle_group(a->bundle, NULL, NULL, 0, a->item->arrival_ms);
-    return group == NULL
-               ? STATUS_NO_MEMORY
-               : bundle_add(a->bundle, group, deletion.size > 0 ? buf_bytes(&deletion) : data,
-                            bytes_of("", 0), a->item);
+    return add_to_table(a, table, deletion.size > 0 ? buf_bytes(&deletion) : data);
+}
+
+enum status record_add_to_table(const struct spec *spec, struct bytes table, struct bytes data,
+                                const struct item *item, struct bundle *bundle)
+{
+    const struct arrival a = {.spec = spec, .item = item, .bundle = bundle};
+    if (table.size == 0) {
+        return fail(
+            &a, data, ROUTE_FAILED,
+            "The row is one of several that a function has made of a record, and its table is not known any more: put it again");
+    }
+    return route_has_table(spec, table) ? add_to_table(&a, table, data)
+                                        : fail(&a, data, ROUTE_FAILED, ROUTE_NOT_LISTED);
 }
 
 /* Into the group of its keys; with expressions it waits for their values first. */

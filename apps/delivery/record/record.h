@@ -58,3 +58,8 @@ bool record_take_value(struct bytes *rest, struct bytes *out);
 /* Keeps it among the errors of this type (failure.h); `function` may be NULL. NO_MEMORY. */
 NODISCARD enum status record_fail(struct bytes data, const struct item *item, const char *code,
                                   const char *text, const char *function, struct bundle *bundle);
+
+/* A row that an earlier version has routed to `table`. It fails if `spec` has no such table, or if `table` is empty: unknown. NO_MEMORY. */
+NODISCARD enum status record_add_to_table(const struct spec *spec, struct bytes table,
+                                          struct bytes data, const struct item *item,
+                                          struct bundle *bundle);

@@ -18,6 +18,7 @@
 #include "base/clock.h"
 #include "base/date.h"
 #include "base/minmax.h"
+#include "lib/delivery/spec/tables.h"
 
 enum {
     BATCH_IDS = 8192,
@@ -422,7 +423,7 @@ static enum ending check_plan(struct work *w, const struct batch *b)
     if (spec->from_queue != (first_of(b)->message != NULL)) {
         return refuse(w, "the delivery has another kind of source by now", "");
     }
-    if (spec->unique_keys[0] == '\0' && spec->into[0] == '\0') {
+    if (!spec_has_only_keyed_tables(spec) && spec->into[0] == '\0') {
         return ENDING_DONE;
     }
     char time[DATE_ISO_BYTES];

@@ -26,6 +26,11 @@ static void *run(void *context)
     r->plan = plan_fetch(r->worker, r->name, 0, &number, &error);
     if (r->plan == NULL) {
         redrive_say(r, error.text, true);
+    } else if (spec_has_several_tables(&r->plan->spec)) {
+        redrive_say(
+            r,
+            "an error object does not say which of several tables its rows are for: use weir rejected retry",
+            true);
     } else if (r->plan->spec.unique_keys[0] != '\0') {
         redrive_say(
             r,

@@ -345,7 +345,7 @@ static bool may_resume_under(const struct redrive *r, const struct plan *plan,
                              const struct error_object *source)
 {
     return plan->version >= source->version && plan->spec.unique_keys[0] == '\0' &&
-           plan_is_exact(r->worker, plan);
+           !spec_has_several_tables(&plan->spec) && plan_is_exact(r->worker, plan);
 }
 
 bool redrive_deliver(struct redrive *r, struct error_object *source, const struct errors *errors,

@@ -246,7 +246,8 @@ static bool note_results(struct course *c)
     struct transfer *t = &c->transfer;
     struct window_note *note = &c->note;
     if (c->was_unstored && t->is_repeated &&
-        t->plan->spec.table[0] == '\0') { /* a table has its marks */
+        (t->plan->spec.table[0] == '\0' ||
+         t->plan->table_count > 0)) { /* one table has its marks */
         transfer_warn_of_repeats(t, "the function's results could not be stored");
     }
     c->was_unstored = false;

@@ -237,8 +237,10 @@ static void *end(void *context)
     poller_close(delivery->poller);
     atomic_fetch_sub(&delivery->worker->deliveries, 1);
     plan_drop(delivery->plan);
-    expire_backlog_release(&delivery->committer.backlog);
-    iceberg_cache_release(&delivery->committer.cache);
+    for (size_t i = 0; i < SPEC_TABLES_MAX; i++) {
+        expire_backlog_release(&delivery->committer.tables[i].backlog);
+        iceberg_cache_release(&delivery->committer.tables[i].cache);
+    }
     (void)pthread_cond_destroy(&delivery->committer.changed);
     (void)pthread_mutex_destroy(&delivery->lock);
     free(delivery);

@@ -1,11 +1,13 @@
 #include "apps/delivery/running/order.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "apps/delivery/running/scan.h"
 #include "base/clock.h"
 #include "base/minmax.h"
 #include "client/admin/stream_history.h"
+#include "lib/delivery/spec/tables.h"
 
 enum {
     KEYS_MAX = 500 * 1000, /* and waits; about 60 bytes each */
@@ -44,7 +46,7 @@ struct watch {
 
 bool order_is_needed(struct worker *worker, const struct spec *spec)
 {
-    bool has_keys = !spec->from_queue && (spec->unique_keys[0] != '\0' || spec_keeps_keys(spec));
+    bool has_keys = !spec->from_queue && (spec_has_unique_keys(spec) || spec_keeps_keys(spec));
     bool has_grown = false;
     return has_keys &&
            admin_has_grown_cached(worker->client, spec->source, WORKER_CALL_MS, &has_grown,

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "apps/delivery/transfer/transfer.h"
+#include "lib/delivery/spec/tables.h"
 #include "lib/record/names.h"
 
 /* With the transfer's lock. */
@@ -55,7 +56,8 @@ void transfer_note_columns(struct transfer *t, const struct group *group,
 
 void transfer_note_rejected(struct transfer *t, const struct group *group, const char *reason)
 {
-    if (t->plan->spec.unique_keys[0] == '\0') {
+    const struct plan *plan = plan_of_group(t->plan, group);
+    if (plan == t->plan ? !spec_has_unique_keys(&plan->spec) : plan->spec.unique_keys[0] == '\0') {
         return;
     }
     (void)pthread_mutex_lock(&t->lock);
@@ -106,7 +108,7 @@ void transfer_write_flaws(struct transfer *t, uint64_t rejected, struct flow_fla
     *out = (struct flow_flaws){.dropped_values = unmatched_total(dropped),
                                .rejected_changes = t->flaws.change[0] != '\0' ? rejected : 0,
                                .since_unix_ms = t->flaws.since_ms,
-                               .has_keys = t->plan->spec.unique_keys[0] != '\0'};
+                               .has_keys = spec_has_only_keyed_tables(&t->plan->spec)};
     flow_reason_copy(out->dropped_fields, names);
     flow_reason_copy(out->rejected_change, t->flaws.change);
     flow_reason_copy(out->sibling, t->flaws.notices.siblings);

@@ -10,6 +10,7 @@
 #include "apps/delivery/record/route.h"
 #include "apps/delivery/transfer/transfer.h"
 #include "base/cleanup.h"
+#include "lib/delivery/spec/tables.h"
 
 /* How far a record has come. */
 enum stage { STAGE_RAW, STAGE_UNPACKED, STAGE_OBJECT, STAGE_PASSED, STAGE_ROUTED };
@@ -20,6 +21,8 @@ struct entering {
     struct spec *spec; /* the transfer's, without the steps that the present record has behind it */
     bool takes_passed; /* those from STAGE_PASSED on enter now; else all others */
     bool keeps_errors; /* they stay errors */
+    struct bytes
+        table; /* that the present record was routed to; empty: a line of errors does not say */
 };
 
 static bool begins_with(const char *text, const char *beginning)
@@ -112,6 +115,14 @@ static enum status enter(const struct entering *e, enum stage stage, struct byte
     if (stage == STAGE_OBJECT && e->from->spec->registry[0] != '\0' &&
         (item->writer != 0 || record.size == 0 || record.data[0] != '{')) {
         stage = STAGE_RAW;
+    }
+    /* A function that is asked about its own output may name another table. */
+    bool has_choice = spec_has_several_tables(e->spec) ||
+                      (e->spec->routes && spec_has_several_tables(e->from->spec));
+    if (has_choice &&
+        (stage == STAGE_ROUTED || (stage == STAGE_PASSED && e->spec->function[0] != '\0'))) {
+        return record_add_to_table(e->spec, stage == STAGE_ROUTED ? e->table : (struct bytes){0},
+                                   record, item, e->transfer->bundle);
     }
     if (stage == STAGE_ROUTED) {
         return enter_routed(e, record, item);
@@ -220,6 +231,8 @@ static bool enter_all(struct entering *e)
         e->spec->function[0] = has_keys_of_function(e->spec) ? e->spec->function[0] : '\0';
     }
     for (size_t i = 0; i < e->from->count && status == STATUS_OK; i++) {
+        e->table = spec_has_several_tables(e->from->spec) ? e->from->bundle->groups[i].values[0]
+                                                          : bytes_of_string(e->from->spec->table);
         status = enter_group(e, i);
     }
     if (status != STATUS_OK && status != STATUS_CANCELLED) {
@@ -249,7 +262,8 @@ static bool would_reorder_changes(const struct transfer *t, const struct reentry
         has_others = has_others || (from->records[i] > 0 && !group_is_in(group, WINDOW_ERRORS) &&
                                     !group_is_in(group, WINDOW_SOURCE));
     }
-    return has_others && t->plan->spec.unique_keys[0] != '\0';
+    /* In a retry, the tables with keys refuse their records, and the others take theirs. */
+    return has_others && t->second_try == NULL && spec_has_unique_keys(&t->plan->spec);
 }
 
 bool transfer_reenter(struct transfer *t, const struct reentry *from)

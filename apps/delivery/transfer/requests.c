@@ -479,7 +479,8 @@ static void follow_backup(const struct sending *s, const struct place *place, st
 {
     const struct spec *spec = &s->plan->spec;
     const struct destination *destination = destination_of(s->transfer->worker, place);
-    if (!has_transactions(destination) || has_transactions(p->destination) || spec->retry_ms == 0 ||
+    bool may_give_up = spec->retry_ms != 0 || s->plan->is_one_of_several;
+    if (!has_transactions(destination) || has_transactions(p->destination) || !may_give_up ||
         !has_backup(s) || !(s->transfer->is_repeated || s->transfer->lane == NULL)) {
         return;
     }
@@ -491,7 +492,8 @@ static void follow_backup(const struct sending *s, const struct place *place, st
     p->is_backed_up = status == STATUS_OK;
     if (status != STATUS_OK) {
         p->may_be_backed_up =
-            status != STATUS_NOT_FOUND && p->group->first_ms + spec->retry_ms <= clock_unix_ms();
+            status != STATUS_NOT_FOUND &&
+            (s->plan->is_one_of_several || p->group->first_ms + spec->retry_ms <= clock_unix_ms());
         take_back(p, true);
     }
 }

@@ -30,8 +30,7 @@ bool group_is_in(const struct group *group, enum window_part part)
            part == (strcmp(type, GROUP_SOURCE) == 0 ? WINDOW_SOURCE : WINDOW_ERRORS);
 }
 
-/* Errors are beside the objects, or in the backup where there are none. */
-static enum place_role role_of(const struct sending *s, enum window_part part)
+enum place_role role_of(const struct sending *s, enum window_part part)
 {
     return part == WINDOW_DATA || (part == WINDOW_ERRORS && keeps_objects(s)) ? PLACE_MAIN
                                                                               : PLACE_BACKUP;
@@ -358,9 +357,16 @@ static bool send_group(const struct sending *s, size_t number)
         }
         return is_sent;
     }
+    struct transfer *t = s->transfer;
+    const struct sending to_table = {t, s->sink, plan_of_group(s->plan, group)};
+    if (to_table.plan != s->plan && t->progress[number] == NULL) {
+        /* What one table lacks says nothing about the next. */
+        atomic_store(&t->is_uncertain, t->is_repeated);
+    }
     enum sent sent = SENT_ELSEWHERE;
     while (sent == SENT_ELSEWHERE) {
-        sent = keeps_objects(s) ? send_object(s, group, PLACE_MAIN) : send_records(s, number);
+        sent =
+            keeps_objects(s) ? send_object(s, group, PLACE_MAIN) : send_records(&to_table, number);
     }
     return sent == SENT;
 }
@@ -368,12 +374,13 @@ static bool send_group(const struct sending *s, size_t number)
 bool send_function_errors(const struct sending *s)
 {
     struct transfer *t = s->transfer;
+    const struct sending whole = {t, s->sink, t->plan}; /* they are not those of one table */
     for (size_t i = 0; i < t->group_count && s->plan->spec.function[0] != '\0'; i++) {
         const struct group *group = &t->bundle->groups[i];
         if (!group_is_in(group, WINDOW_ERRORS) || t->is_sent[i]) {
             continue;
         }
-        if (!send_error_group(s, group, false)) {
+        if (!send_error_group(&whole, group, false)) {
             return false;
         }
         if (!atomic_exchange(&t->is_sent[i], true)) { /* a helper may have written it too */
@@ -418,9 +425,12 @@ static void *help(void *context)
     return NULL;
 }
 
-/* A function gets all of its groups at once. */
+/* A function gets all of its groups at once. Tables take turns, since they share `is_uncertain`. */
 static size_t helpers_for_data(const struct transfer *t)
 {
+    if (t->plan->table_count > 0) {
+        return 0;
+    }
     uint64_t parallel =
         t->plan->spec.invokes ? min_u64(t->plan->spec.parallelization, t->group_count) : 0;
     return parallel > 0 ? parallel - 1 : min_u64(t->group_count / GROUPS_A_HELPER, HELPERS_MAX);
@@ -550,51 +560,4 @@ void transfer_release(struct transfer *t)
     free(t->carried.states);
     buf_release(&t->unkept);
     (void)pthread_mutex_destroy(&t->lock);
-}
-
-/* ---- what a target has ---- */
-
-static bool lacks_object(const struct sending *s, const struct target *target, enum place_role role,
-                         const struct group *group)
-{
-    AUTO(made_object_release) struct made_object made = {0};
-    const struct parcel *parcel = &s->transfer->parcel;
-    enum status status = object_name(parcel->delivery, s->plan, &parcel->origin, group, &made.name);
-    const struct object object = object_of(s, role, &made);
-    return status == STATUS_TOO_LARGE ||
-           (status == STATUS_OK && objects_lacks(sink_objects(s->sink), target, &object));
-}
-
-static bool lacks_objects(struct transfer *t)
-{
-    const struct sending s = {.transfer = t, .sink = t->sink, .plan = t->plan};
-    enum place_role role = role_of(&s, t->part);
-    struct error error;
-    struct place *place = place_of(&s, role, &error);
-    bool lacks = place != NULL;
-    for (size_t i = 0; i < t->group_count && lacks; i++) {
-        struct group group = t->bundle->groups[i];
-        if (!group_is_in(&group, t->part)) {
-            continue;
-        }
-        lacks = lacks_object(&s, &place->target, role, &group);
-        if (lacks && group.has_digest) {
-            group.has_digest = false; /* the name of release 1.0 */
-            lacks = lacks_object(&s, &place->target, role, &group);
-        }
-    }
-    place_drop(place);
-    return lacks;
-}
-
-bool transfer_is_untouched(struct transfer *t)
-{
-    int failure = atomic_load(&t->failure);
-    if (atomic_load(&t->has_written)) {
-        return false;
-    }
-    if (!atomic_load(&t->is_uncertain) || failure == OBJECTS_IMPOSSIBLE) {
-        return true;
-    }
-    return (failure == OBJECTS_REJECTED || failure == OBJECTS_REJECTED_LAST) && lacks_objects(t);
 }

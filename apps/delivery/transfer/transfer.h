@@ -3,6 +3,7 @@
  *
  *     send.c      the parts in their order, and objects
  *     results.h   a function's results, for the next attempt at a window
+ *     untouched.c whether the targets have any of a part
  *     earlier.c   the objects of an attempt whose results are not stored
  *     leftovers.h those of an earlier redrive
  *     requests.c  targets that take records, through destination.h
@@ -140,13 +141,12 @@ bool transfer_send(struct transfer *transfer);
 /* Before it gets another bundle: `first` is the first part that that has. */
 void transfer_reset(struct transfer *transfer, enum window_part first);
 void transfer_release(struct transfer *transfer);
-/* After transfer_send() has stopped: the targets have nothing of transfer->part, and no request that
- * is late will change that. May ask them. */
-bool transfer_is_untouched(struct transfer *transfer);
 
 /* Of the main target. Also when there is none now: whoever waits for it sees what it is. */
 bool keeps_objects(const struct sending *s);
 bool group_is_in(const struct group *group, enum window_part part);
+/* Errors are beside the objects, or in the backup where there are none. */
+enum place_role role_of(const struct sending *s, enum window_part part);
 /* The group whose object send_errors() writes. It borrows from the arguments. */
 struct group error_group(const struct sending *s, const struct group *like, const char *type,
                          const struct buf *lines);
@@ -160,6 +160,12 @@ bool send_function_errors(const struct sending *s);
 /* An object in the target of that role. It borrows from both. */
 struct object object_of(const struct sending *s, enum place_role role,
                         const struct made_object *made);
+
+/* ---- untouched.c ---- */
+
+/* After transfer_send() has stopped: the targets have nothing of transfer->part, and no request that
+ * is late will change that. May ask them. */
+bool transfer_is_untouched(struct transfer *transfer);
 
 /* ---- earlier.c ---- */
 

@@ -1,9 +1,10 @@
-/* From an Iceberg destination to a delivery into one table of an operator's catalog target. */
+/* From an Iceberg destination to a delivery into tables of an operator's catalog target. */
 #include <stdio.h>
 #include <string.h>
 
 #include "base/text.h"
 #include "broker/gateway/firehose/internal.h"
+#include "lib/delivery/spec/tables.h"
 
 /* arn:aws:glue:REGION:ACCOUNT:catalog[/s3tablescatalog/BUCKET]: its last part names the target. */
 static enum status take_catalog(const struct value *config, struct spec *out, struct error *error)
@@ -73,16 +74,39 @@ static enum status take_table(const struct value *table, struct spec *out, struc
                : status;
 }
 
+/* Each is read like an only one, and then moves into the list. */
+static enum status take_tables(const struct value *tables, struct spec *out, struct error *error)
+{
+    char error_prefix[sizeof(out->error_prefix)];
+    memcpy(error_prefix, out->error_prefix, sizeof(error_prefix));
+    enum status status = STATUS_OK;
+    VALUE_FOR_EACH(item, tables)
+    {
+        out->table[0] = out->error_prefix[0] = '\0';
+        status = status == STATUS_OK ? take_table(item, out, error) : status;
+        const struct spec_table table = {.name = bytes_of_string(out->table),
+                                         .unique_keys = bytes_of_string(out->unique_keys),
+                                         .partition_by = bytes_of_string(out->partition_by),
+                                         .error_prefix = bytes_of_string(out->error_prefix)};
+        status = status == STATUS_OK ? spec_add_table(out, &table, error) : status;
+        out->unique_keys[0] = out->partition_by[0] = '\0';
+    }
+    memcpy(out->error_prefix, error_prefix, sizeof(error_prefix));
+    (void)snprintf(out->table, sizeof(out->table), "%.*s", (int)strcspn(out->tables, "\t"),
+                   out->tables);
+    return status;
+}
+
 enum status config_iceberg(const struct value *config, struct spec *out, struct error *error)
 {
     const struct value *tables = value_get(config, "DestinationTableConfigurationList");
     if (arn_name(value_bytes(config, "RoleARN"), ":role/").size == 0) {
         return error_set(error, STATUS_INVALID, "Invalid role ARN.");
     }
-    if (value_count(tables) != 1) {
+    if (value_count(tables) == 0) {
         return error_set(
             error, STATUS_INVALID,
-            "DestinationTableConfigurationList must have exactly one table: create a Firehose stream for each.");
+            "DestinationTableConfigurationList must list every table that gets records.");
     }
     out->format = FORMAT_SNAPPY;
     out->routes = true;
@@ -90,15 +114,19 @@ enum status config_iceberg(const struct value *config, struct spec *out, struct 
         value_bool(value_get(config, "SchemaEvolutionConfiguration"), "Enabled", false);
     out->no_create = !value_bool(value_get(config, "TableCreationConfiguration"), "Enabled", false);
     enum status status = take_catalog(config, out, error);
-    VALUE_FOR_EACH(table, tables)
-    {
-        status = status == STATUS_OK ? take_table(table, out, error) : status;
+    if (value_count(tables) > 1) {
+        status = status == STATUS_OK ? take_tables(tables, out, error) : status;
+    } else {
+        VALUE_FOR_EACH(table, tables)
+        {
+            status = status == STATUS_OK ? take_table(table, out, error) : status;
+        }
     }
-    if (status == STATUS_OK && out->unique_keys[0] != '\0' &&
+    if (status == STATUS_OK && spec_has_unique_keys(out) &&
         value_bool(config, "AppendOnly", false)) {
         return error_set(error, STATUS_INVALID, "AppendOnly and UniqueKeys exclude each other.");
     }
-    if (out->unique_keys[0] != '\0' &&
+    if (spec_has_unique_keys(out) &&
         !value_has(value_get(config, "RetryOptions"), "DurationInSeconds")) {
         out->retry_ms = 0; /* changes in the backup cannot be redriven */
     }

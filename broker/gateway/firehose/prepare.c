@@ -11,6 +11,7 @@
 #include "broker/gateway/targets.h"
 #include "lib/delivery/spec/match.h"
 #include "lib/delivery/spec/usable.h"
+#include "proto/schema/command_version.h"
 
 enum step { NAME, TARGET, BACKUP, SCHEMA, FIND_OWN, STORE_OWN, READY };
 
@@ -81,6 +82,12 @@ static bool check_target(struct call *call, enum step step, struct bytes body)
         }
         if (status == STATUS_OK && is_catalog && call->spec.location[0] != '\0') {
             status = target_check_location(target, call->spec.location, &error);
+        }
+        if (status == STATUS_OK && spec_has_several_tables(&call->spec) &&
+            route_settings(call->r->options->route)->command_version < COMMAND_VERSION_9) {
+            status = error_set(
+                &error, STATUS_UNSUPPORTED,
+                "Several tables need the cluster's upgrade to be finished: see weirctl upgrade check.");
         }
         if (status == STATUS_OK && call->kind == DESTINATION_REDSHIFT) {
             status = target_check_staging(target, &error);

@@ -9,6 +9,7 @@
 #include "broker/gateway/firehose/internal.h"
 #include "lib/delivery/spec/expression.h"
 #include "lib/delivery/spec/path.h"
+#include "lib/delivery/spec/tables.h"
 
 enum { MIB = 1024 * 1024, RETRIES_DEFAULT = 3 };
 
@@ -268,8 +269,7 @@ static enum status take_function(const struct value *processor, struct spec *out
         return STATUS_INVALID;
     }
     /* Changes by key cannot be redriven from the backup, so they have no limit by default. */
-    bool has_limit =
-        out->unique_keys[0] == '\0' || parameter(processor, "NumberOfRetries").size > 0;
+    bool has_limit = !spec_has_unique_keys(out) || parameter(processor, "NumberOfRetries").size > 0;
     out->function_tries = has_limit ? (uint64_t)retries + 1 : 0;
     out->function_bytes = (uint64_t)(mib * MIB);
     return config_text(name, "LambdaArn", out->function, sizeof(out->function), error);

@@ -78,6 +78,7 @@ static bool is_redirected(const struct call *call, const struct target *before)
                                     {a->bucket, b->bucket},
                                     {a->prefix, b->prefix},
                                     {a->error_prefix, b->error_prefix},
+                                    {a->tables, b->tables},
                                     {a->table, b->table},
                                     {a->backup, b->backup},
                                     {a->backup_bucket, b->backup_bucket},

@@ -4,6 +4,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "lib/delivery/spec/tables.h"
+
 /* ---- servers ---- */
 
 /* "HOST:PORT", or for a database several with commas. Empty if they are not certain: libpq also takes
@@ -100,6 +102,15 @@ bool sharing_writes_into(const struct spec *spec, struct store_area area)
     for (size_t i = 0; i < sizeof(prefixes) / sizeof(*prefixes); i++) {
         if ((!spec->own_target && is_within(area, spec->target, spec->bucket, prefixes[i])) ||
             is_within(area, spec->backup, spec->backup_bucket, prefixes[i])) {
+            return true;
+        }
+    }
+    struct spec_table table;
+    for (struct bytes rest = bytes_of_string(spec->tables); spec_next_table(&rest, &table);) {
+        char prefix[PREFIX_BYTES_MAX + 1];
+        (void)snprintf(prefix, sizeof(prefix), "%.*s", (int)table.error_prefix.size,
+                       (const char *)table.error_prefix.data);
+        if (prefix[0] != '\0' && is_within(area, spec->backup, spec->backup_bucket, prefix)) {
             return true;
         }
     }

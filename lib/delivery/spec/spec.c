@@ -9,6 +9,7 @@
 #include "lib/delivery/spec/fields.h"
 #include "lib/delivery/spec/metadata.h"
 #include "lib/delivery/spec/path.h"
+#include "lib/delivery/spec/tables.h"
 #include "lib/record/change.h"
 #include "lib/record/columns.h"
 
@@ -94,6 +95,7 @@ static const struct field fields[] = {
     TEXT(location),
     FLAG(no_create),
     FLAG(routes),
+    TEXT(tables),
     TEXT(backup),
     TEXT(backup_bucket),
     TEXT(backup_prefix),
@@ -315,6 +317,13 @@ static enum status check_splitting(const struct spec *spec, struct error *error)
     return wrong == NULL ? STATUS_OK : error_set(error, STATUS_INVALID, "%s", wrong);
 }
 
+/* What differs between the tables of a definition. */
+static enum status check_table(const struct spec *spec, struct error *error)
+{
+    enum status status = check_unique_keys(spec, error);
+    return status == STATUS_OK ? check_prefixes(spec, error) : status;
+}
+
 enum status spec_check(const struct spec *spec, struct error *error)
 {
     if (spec->source[0] == '\0' || spec->target[0] == '\0') {
@@ -370,6 +379,7 @@ enum status spec_check(const struct spec *spec, struct error *error)
     enum status status = check_invoking(spec, error);
     status = status == STATUS_OK ? check_unique_keys(spec, error) : status;
     status = status == STATUS_OK ? check_details(spec, error) : status;
+    status = status == STATUS_OK ? spec_check_tables(spec, check_table, error) : status;
     return status == STATUS_OK ? check_prefixes(spec, error) : status;
 }
 

@@ -34,6 +34,8 @@ enum {
     SPEC_PATH_BYTES = 1025,
     SPEC_COLUMNS_BYTES = 32768,
     SPEC_TABLE_BYTES = 513,
+    SPEC_TABLES_MAX = 32,
+    SPEC_TABLES_BYTES = 8192,
     SPEC_KMS_KEY_BYTES = 2049,
     SPEC_TEXT_BYTES = 4097, /* of what the interface of Firehose passes on as it is */
     SPEC_SIZE_DEFAULT = 64 * 1024 * 1024,
@@ -142,6 +144,7 @@ struct spec {
     bool no_create;                 /* a missing table is an error */
     bool
         routes; /* of Firehose: `keys` name the table and operation of a record, and no partition */
+    char tables[SPEC_TABLES_BYTES]; /* if it routes to several: tables.h */
 
     /* Where errors go when the target is no store of objects, Redshift's files, and, if wanted, all
      * records as they came. */
@@ -231,6 +234,11 @@ static inline bool spec_uses_details(const struct spec *spec)
 static inline bool spec_keeps_keys(const struct spec *spec)
 {
     return spec->into[0] != '\0' || spec->as_messages;
+}
+
+static inline bool spec_has_several_tables(const struct spec *spec)
+{
+    return spec->tables[0] != '\0';
 }
 
 /* Whether it looks behind a registry's header. Without a registry, that is so if it needs JSON. */

@@ -7,6 +7,7 @@
 #include "lib/delivery/spec/expression.h"
 #include "lib/delivery/spec/metadata.h"
 #include "lib/delivery/spec/options.h"
+#include "lib/delivery/spec/tables.h"
 #include "lib/record/columns.h"
 
 enum { FILE_NAME_MAX = 255 };
@@ -127,6 +128,11 @@ static enum status check_metadata_columns(const struct spec *spec, struct error 
     return status;
 }
 
+static enum status check_error_name(const struct spec *spec, struct error *error)
+{
+    return check_name(spec, SPEC_PREFIX_ERRORS, false, error);
+}
+
 enum status spec_check_usable(const struct spec *spec, struct error *error)
 {
     enum status status = expression_check_program(spec->query, error);
@@ -138,7 +144,7 @@ enum status spec_check_usable(const struct spec *spec, struct error *error)
     for (int which = 0; which <= SPEC_PREFIX_BACKUP && status == STATUS_OK; which++) {
         status = check_name(spec, (enum spec_prefix)which, false, error);
     }
-    return status;
+    return status == STATUS_OK ? spec_check_tables(spec, check_error_name, error) : status;
 }
 
 static bool has_week_year(const char *prefix)
@@ -200,7 +206,11 @@ enum status spec_check_target(const struct spec *spec, enum target_type type, st
     if (!traits->has_schemas && spec_check_options(spec, type, error) != STATUS_OK) {
         return STATUS_INVALID;
     }
-    return traits->check_spec != NULL ? traits->check_spec(spec, error) : STATUS_OK;
+    if (traits->check_spec == NULL) {
+        return STATUS_OK;
+    }
+    enum status status = traits->check_spec(spec, error);
+    return status == STATUS_OK ? spec_check_tables(spec, traits->check_spec, error) : status;
 }
 
 enum status spec_check_backup(const struct spec *spec, enum target_type type, struct error *error)

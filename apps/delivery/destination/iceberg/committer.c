@@ -29,6 +29,18 @@ static uint64_t cluster_hash(const struct worker *worker)
     return crc32c(0, worker->process->cluster, strlen(worker->process->cluster));
 }
 
+/* Without stored results, a repetition's function may route other records to a table. A mark with
+ * another tag then repeats some of them, where the same tag would lose some. */
+static uint64_t mark_tag(const struct transfer *t, const struct parcel *parcel)
+{
+    if (t->lane == NULL || t->plan->table_count == 0 || t->plan->spec.function[0] == '\0') {
+        return parcel->origin.run;
+    }
+    struct group group = *parcel->group;
+    group_set_digest(&group, false);
+    return parcel->origin.run ^ get_u32(group.digest);
+}
+
 struct table_mark committer_mark(const struct transfer *t, const struct parcel *parcel)
 {
     uint8_t numbers[12], digest[SHA256_BYTES];
@@ -44,7 +56,7 @@ struct table_mark committer_mark(const struct transfer *t, const struct parcel *
                                .delivery = parcel->origin.delivery,
                                .shard = parcel->shard,
                                .source = get_u64(digest),
-                               .tag = parcel->origin.run,
+                               .tag = mark_tag(t, parcel),
                                .offset = parcel->to_offset,
                                .sub_sequence = parcel->to_sub_sequence};
 }
@@ -126,6 +138,7 @@ struct submission {
     struct list node; /* committer.waiting */
     const struct catalog *catalog;
     const struct spec *spec;
+    size_t table_number;
     struct commit_window *window;
     bool is_taken, is_done;
 };
@@ -217,8 +230,8 @@ static void commit_for_all(struct transfer *t, const struct submission *own, str
     struct delivery *delivery = t->lane->delivery;
     struct committer *c = &delivery->committer;
     c->is_busy = true;
-    c->cache.taken = &t->worker->cached;
-    c->cache.limit = t->worker->memory / CACHE_PART;
+    commit->cache->taken = &t->worker->cached;
+    commit->cache->limit = t->worker->memory / CACHE_PART;
     while (clock_steady_ms() < c->gather_until_ms && !atomic_load(t->stop) &&
            expects_more(delivery)) {
         (void)clock_wait(&c->changed, &delivery->lock, clock_after_ms(GATHER_STEP_MS));
@@ -237,7 +250,9 @@ static void commit_for_all(struct transfer *t, const struct submission *own, str
     (void)pthread_mutex_unlock(&delivery->lock);
     commit_run(commit);
     (void)pthread_mutex_lock(&delivery->lock);
-    if (commit->snapshots > 0) {
+    if (commit->snapshots > 0 &&
+        (own->table_number == c->largest || commit->snapshots >= c->snapshots)) {
+        c->largest = own->table_number;
         c->snapshots = commit->snapshots;
         c->manifests = commit->manifests;
     }
@@ -261,21 +276,25 @@ void committer_submit(const struct sending *s, const struct catalog *catalog,
     struct transfer *t = s->transfer;
     AUTO(expire_backlog_release) struct expire_backlog of_redrive = {0};
     struct iceberg_cache no_cache = {0};
-    struct commit commit = {
-        .catalog = catalog,
-        .backlog = t->lane == NULL ? &of_redrive : &t->lane->delivery->committer.backlog,
-        .cache = t->lane == NULL ? &no_cache : &t->lane->delivery->committer.cache,
-        .windows = window,
-        .has_unique_keys = s->plan->spec.unique_keys[0] != '\0',
-        .find_obsolete = find_obsolete_marks,
-        .context = t};
+    struct committed_table *table =
+        t->lane == NULL ? NULL : &t->lane->delivery->committer.tables[s->plan->table_number];
+    struct commit commit = {.catalog = catalog,
+                            .backlog = table == NULL ? &of_redrive : &table->backlog,
+                            .cache = table == NULL ? &no_cache : &table->cache,
+                            .windows = window,
+                            .has_unique_keys = s->plan->spec.unique_keys[0] != '\0',
+                            .find_obsolete = find_obsolete_marks,
+                            .context = t};
     if (t->lane == NULL) {
         commit_run(&commit);
         return;
     }
     struct delivery *delivery = t->lane->delivery;
     struct committer *c = &delivery->committer;
-    struct submission own = {.catalog = catalog, .spec = &s->plan->spec, .window = window};
+    struct submission own = {.catalog = catalog,
+                             .spec = &s->plan->spec,
+                             .table_number = s->plan->table_number,
+                             .window = window};
     (void)pthread_mutex_lock(&delivery->lock);
     list_push(&c->waiting, &own.node);
     while (!own.is_done && (own.is_taken || !atomic_load(t->stop))) {
@@ -292,24 +311,26 @@ void committer_submit(const struct sending *s, const struct catalog *catalog,
     }
 }
 
-bool committer_begin_upkeep(struct delivery *delivery)
+bool committer_begin_upkeep(struct delivery *delivery, struct committed_table *table)
 {
     struct committer *c = &delivery->committer;
     (void)pthread_mutex_lock(&delivery->lock);
-    c->upkeep_ms = c->upkeep_ms != 0 ? c->upkeep_ms : clock_steady_ms() + UPKEEP_FIRST_MS;
-    bool begins = !c->is_busy && clock_steady_ms() >= c->upkeep_ms;
+    table->upkeep_ms =
+        table->upkeep_ms != 0 ? table->upkeep_ms : clock_steady_ms() + UPKEEP_FIRST_MS;
+    bool begins = !c->is_busy && clock_steady_ms() >= table->upkeep_ms;
     c->is_busy |= begins;
     (void)pthread_mutex_unlock(&delivery->lock);
     return begins;
 }
 
-void committer_end_upkeep(struct delivery *delivery, enum status status)
+void committer_end_upkeep(struct delivery *delivery, struct committed_table *table,
+                          enum status status)
 {
     struct committer *c = &delivery->committer;
     (void)pthread_mutex_lock(&delivery->lock);
-    c->upkeep_ms = clock_steady_ms() + (status == STATUS_MORE    ? 0
-                                        : status == STATUS_STALE ? UPKEEP_AFTER_CONFLICT_MS
-                                                                 : UPKEEP_EVERY_MS);
+    table->upkeep_ms = clock_steady_ms() + (status == STATUS_MORE    ? 0
+                                            : status == STATUS_STALE ? UPKEEP_AFTER_CONFLICT_MS
+                                                                     : UPKEEP_EVERY_MS);
     c->is_busy = false;
     (void)pthread_cond_broadcast(&c->changed);
     (void)pthread_mutex_unlock(&delivery->lock);

@@ -21,5 +21,6 @@ void committer_submit(const struct sending *s, const struct catalog *catalog,
 
 /* Whether the table's upkeep is due, and no lane commits. Then none does until committer_end_upkeep(),
  * which takes what upkeep_run() has said. */
-bool committer_begin_upkeep(struct delivery *delivery);
-void committer_end_upkeep(struct delivery *delivery, enum status status);
+bool committer_begin_upkeep(struct delivery *delivery, struct committed_table *table);
+void committer_end_upkeep(struct delivery *delivery, struct committed_table *table,
+                          enum status status);

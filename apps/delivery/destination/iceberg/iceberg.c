@@ -9,6 +9,7 @@
 #include "apps/delivery/transfer/destination.h"
 #include "base/cleanup.h"
 #include "base/clock.h"
+#include "base/hash.h"
 #include "base/random.h"
 #include "base/trace.h"
 #include "lib/delivery/spec/usable.h"
@@ -223,6 +224,17 @@ static enum status refuse_without_columns(const struct spec *spec, struct progre
                : error_set(error, STATUS_NO_MEMORY, "out of memory");
 }
 
+/* For one of several tables, which must not hold up the others. */
+static enum status refuse_for_table(const struct spec *spec, const char *cause, struct progress *p,
+                                    struct error *error)
+{
+    struct error why;
+    (void)error_set(&why, STATUS_INVALID, "the table %.100s %s", spec->table, cause);
+    return progress_refuse(p, 0, p->group->records, why.text) == STATUS_OK
+               ? STATUS_OK
+               : error_set(error, STATUS_NO_MEMORY, "out of memory");
+}
+
 /* ---- the files of a group ---- */
 
 static void unstage(struct iceberg_staged *staged)
@@ -334,10 +346,29 @@ static enum status iceberg_stage(const struct sending *s, const struct place *pl
                          "an Iceberg table cannot have both a function and partition keys; "
                          "update the delivery with --partition '' --prefix ''");
     }
+    bool is_one_of_several = s->plan->is_one_of_several;
+    if (is_one_of_several && s->transfer->second_try != NULL &&
+        s->plan->spec.unique_keys[0] != '\0') {
+        p->receipt.is_absent = true;
+        return refuse_for_table(
+            &s->plan->spec,
+            "may have newer changes of the key, which a retry would overwrite: put the key's latest change again",
+            p, error);
+    }
     committer_announce(s->transfer);
     enum status status = find_catalog(s->transfer->worker, s->sink, place, &table, error);
     status = status == STATUS_OK ? catalog_load(&table.catalog, &table.metadata, error) : status;
+    bool may_refuse = is_one_of_several && s->plan->spec.no_create;
+    if (status == STATUS_NOT_FOUND &&
+        may_refuse) { /* perhaps only the catalog's prefix was outdated */
+        status = catalog_load(&table.catalog, &table.metadata, error);
+    }
     p->receipt.is_absent = status == STATUS_NOT_FOUND && !p->may_be_committed;
+    if (p->receipt.is_absent && may_refuse) {
+        return refuse_for_table(&s->plan->spec,
+                                "does not exist, and TableCreationConfiguration is not enabled", p,
+                                error);
+    }
     if (status == STATUS_NOT_FOUND && !s->plan->spec.no_create) {
         status = create_table_once(s, &table, p, error);
     }
@@ -390,13 +421,19 @@ static enum status iceberg_commit(const struct sending *s, const struct place *p
     return window.status == STATUS_TOO_LARGE ? STATUS_INVALID : window.status;
 }
 
-static void iceberg_watch(const struct destination_trial *with, struct lane *lane)
+static void watch_table(const struct destination_trial *with, const struct plan *plan,
+                        struct lane *lane)
 {
-    struct committer *c = &lane->delivery->committer;
-    if (!committer_begin_upkeep(lane->delivery)) {
+    struct committed_table *c = &lane->delivery->committer.tables[plan->table_number];
+    if (!committer_begin_upkeep(lane->delivery, c)) {
         return;
     }
-    AUTO(open_table_release) struct open_table table = {.plan = with->plan};
+    uint64_t name_hash = hash_name(bytes_of_string(plan->spec.table));
+    if (c->name_hash != name_hash) { /* an update has put another table in its place */
+        c->name_hash = name_hash;
+        c->upkeep = (struct upkeep){0};
+    }
+    AUTO(open_table_release) struct open_table table = {.plan = plan};
     struct iceberg_writer *writer = NULL;
     struct error error = {0};
     enum status status = find_catalog(with->worker, with->sink, with->place, &table, &error);
@@ -414,7 +451,17 @@ static void iceberg_watch(const struct destination_trial *with, struct lane *lan
         }
     }
     iceberg_writer_free(writer);
-    committer_end_upkeep(lane->delivery, status);
+    committer_end_upkeep(lane->delivery, c, status);
+}
+
+static void iceberg_watch(const struct destination_trial *with, struct lane *lane)
+{
+    if (with->plan->table_count == 0) {
+        watch_table(with, with->plan, lane);
+    }
+    for (size_t i = 0; i < with->plan->table_count && !atomic_load(&lane->stop); i++) {
+        watch_table(with, &with->plan->tables[i], lane);
+    }
 }
 
 /* ---- trials ---- */
@@ -486,10 +533,10 @@ static enum status try_creation(struct worker *worker, const struct open_table *
 }
 
 /* It creates no table; with `may_write` it writes and deletes a file. */
-static enum status iceberg_try(const struct destination_trial *trial, struct error *error)
+static enum status try_table(const struct destination_trial *trial, const struct plan *plan,
+                             struct error *error)
 {
     struct worker *worker = trial->worker;
-    const struct plan *plan = trial->plan;
     bool may_write = trial->may_write;
     AUTO(open_table_release) struct open_table table = {.plan = plan};
     enum status status = find_catalog(worker, trial->sink, trial->place, &table, error);
@@ -507,6 +554,16 @@ static enum status iceberg_try(const struct destination_trial *trial, struct err
     }
     return status == STATUS_OK || status == STATUS_NOT_FOUND ? try_storage(&table, may_write, error)
                                                              : status;
+}
+
+static enum status iceberg_try(const struct destination_trial *trial, struct error *error)
+{
+    const struct plan *plan = trial->plan;
+    enum status status = plan->table_count == 0 ? try_table(trial, plan, error) : STATUS_OK;
+    for (size_t i = 0; i < plan->table_count && status == STATUS_OK; i++) {
+        status = try_table(trial, &plan->tables[i], error);
+    }
+    return status;
 }
 
 const struct destination iceberg_destination = {.failure_type = FAILED_ICEBERG,

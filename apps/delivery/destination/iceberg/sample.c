@@ -194,7 +194,7 @@ static enum status take_sample(struct sample *sample, const struct group *group,
         sample_group(sample, group);
     }
     if (!sample->failed && (group == NULL || infer_counts(sample->infer).objects > 0) &&
-        spec->function[0] == '\0' && !spec->has_expressions) {
+        spec->function[0] == '\0' && !spec->has_expressions && !sample->plan->is_one_of_several) {
         status = sample_stream(sample, error);
     }
     AUTO(buf_release) struct buf adopted = {0};

@@ -44,3 +44,14 @@ TEST(only_the_archives_own_prefix_counts)
     assert_false(sharing_writes_into(&spec, (struct store_area){"lake", "ra", ""}));
     assert_false(sharing_writes_into(&spec, (struct store_area){"cold", "raw", ""}));
 }
+
+TEST(the_error_prefix_of_each_table_counts)
+{
+    static const struct spec spec = {.target = "catalog",
+                                     .backup = "lake",
+                                     .backup_bucket = "raw",
+                                     .error_prefix = "errors/",
+                                     .tables = "db.a\t\t\t\ndb.b\t\t\tweir/b/\n"};
+    assert_true(sharing_writes_into(&spec, (struct store_area){"lake", "raw", "weir"}));
+    assert_false(sharing_writes_into(&spec, (struct store_area){"lake", "raw", "other"}));
+}
