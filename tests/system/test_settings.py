@@ -96,7 +96,7 @@ def test_an_option_is_refused_where_its_row_does_not_allow_it(cluster, tmp_path)
     cluster.create("picky", 1)
     cluster.run("weir", "queue", "create", "jobs")
     for name, kind, place in (("dir", "folder", str(tmp_path)), ("web", "http", "http://127.0.0.1:9/"), ("call", "function", "http://127.0.0.1:9/"),
-                              ("work", "queue", "jobs")):
+                              ("work", "queue", "jobs"), ("tables", "iceberg", str(tmp_path))):
         delivery(cluster, "target", "create", name, f"--{kind}", place)
     for to, option in (("--target=dir", "--rotate=daily"), ("--target=dir", "--batch=5"), ("--target=dir", "--unique-keys=id"),
                        ("--target=web", "--prefix=raw/"), ("--target=web", "--hec-events"), ("--target=work", "--metadata=k=key"),
@@ -105,7 +105,11 @@ def test_an_option_is_refused_where_its_row_does_not_allow_it(cluster, tmp_path)
         assert refused.returncode == 2 and f"{option.split('=')[0]} does not apply" in refused.stderr, refused
     refused = delivery(cluster, "create", "refused", "--stream=picky", "--target=dir", "--backup-prefix=a/", check=False)
     assert "--backup-prefix needs --backup" in refused.stderr
+    for option, cause in (("--partition=k=.k", "--partition-by"), ("--prefix=p/", "--prefix does not apply"), ("--interval=1s", "NAMESPACE.TABLE")):
+        assert cause in delivery(cluster, "create", "refused", "--stream=picky", "--target=tables", option, check=False).stderr
 
+    delivery(cluster, "create", "rows", "--stream=picky", "--target=tables", "--table=a.t")
+    assert cluster.json("weirctl", "delivery", "describe", "rows")["definition"]["compression"] == "snappy"
     delivery(cluster, "create", "calls", "--queue", "jobs", "--invoke", "call")
     assert options_of(cluster, "calls") == {"queue": "jobs", "invoke": "call", "retry-delay": "30s"}
     stored = cluster.json("weirctl", "delivery", "describe", "calls")["definition"]

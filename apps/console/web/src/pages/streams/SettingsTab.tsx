@@ -190,11 +190,11 @@ export function SettingsTab({ stream }: Props) {
           <Copy text={stream.arn} what="ARN" />
         </Setting>
         <Setting label="Created" value={<Time ms={stream.created_ms} to="exact" />} />
-        <Archived stream={stream} />
-        <Kafka stream={stream} />
         {streamSettings.map((row) => (
           <Row key={row.name} stream={stream} row={row} />
         ))}
+        <Archived stream={stream} />
+        <Kafka stream={stream} />
       </Card>
       <Tags stream={stream} />
       <Card flush>
