@@ -166,7 +166,7 @@ static enum weir_status scan_stream(struct scan *scan, uint64_t since_ms, struct
     for (uint32_t waited_ms = 0;
          status == WEIR_OK && !is_at_end && scan->seen_count < piece_count(scan->table);) {
         struct weir_records *records = NULL;
-        if (scan->cancel.is_wanted(scan->cancel.context)) {
+        if (scan->cancel.is_wanted != NULL && scan->cancel.is_wanted(scan->cancel.context)) {
             status = call_fail(error, WEIR_CANCELLED, "the read was cancelled");
         } else if (waited_ms > scan->timeout_ms) {
             status = call_fail(error, WEIR_TIMEOUT, "no broker responds with its records");

@@ -18,7 +18,7 @@ enum weir_status table_stream_put(struct weir_client *client, struct bytes file,
                                   uint32_t timeout_ms, struct stored_table *out,
                                   struct weir_error *error);
 
-/* Asked between reads. True: the call ends with CANCELLED. */
+/* Asked between reads. True: the call ends with CANCELLED. Zeroed: never. */
 struct table_cancel {
     bool (*is_wanted)(void *context);
     void *context;

@@ -365,7 +365,7 @@ int iam_allow(struct program *program, const char *const *words, bool is_dry_run
     struct form_text form = {0};
     struct arena arena = {0};
     const struct node *root;
-    const char *document = NULL;
+    const char *document = "";
     char name[POLICY_NAME_BYTES];
     int code = iam_grant_policy(program, words, &arena, &document);
     if (code != EXIT_CODE_OK || is_dry_run) {

@@ -178,7 +178,7 @@ struct setup_resource *setup_find(const struct setup_list *list, const char *par
 /* The cluster's resources of a kind without parents, which are listed once. See its `error`. */
 const struct setup_list *setup_found(struct setup *setup, enum setup_kind_id kind);
 /* Those of the kind that the prefix covers, with parents among `parents` only. NULL: a call has failed. */
-const struct setup_list *setup_load(struct setup *setup, enum setup_kind_id kind,
+const struct setup_list *setup_load(struct setup *setup, enum setup_kind_id id,
                                     const struct setup_list *parents);
 bool setup_covers(const struct setup *setup, const struct setup_resource *resource);
 void setup_show(struct setup *setup, struct setup_resource *found);
@@ -223,7 +223,7 @@ void setup_fail(struct setup *setup, const struct setup_resource *resource,
 
 /* A mistake at `key`, unless the file has that resource, or the cluster has it and keeps it. */
 void setup_require(struct setup *setup, struct setup_resource *wanted, const char *key,
-                   enum setup_kind_id kind, const char *name);
+                   enum setup_kind_id id, const char *name);
 
 /* ---- file.c ---- */
 
