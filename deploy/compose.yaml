@@ -6,6 +6,7 @@
 #   docker compose -f deploy/compose.yaml --profile monitoring up -d      Prometheus and Grafana as well
 #   docker compose -f deploy/compose.yaml -f deploy/kafka.yaml up -d      ports for Kafka's clients as well
 #   docker compose -f deploy/compose.yaml -f deploy/archive.yaml up -d    all data is archived in an object store as well
+#   docker compose -f deploy/compose.yaml -f deploy/setup.yaml up -d      with the streams, queues and all else of a file
 #
 # The console is at http://127.0.0.1:7380. Sign in with a key from: ... run --rm tools weirctl key create NAME --policy AdministratorAccess
 #

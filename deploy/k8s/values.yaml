@@ -131,6 +131,12 @@ storeCredentials: {}
 # With `standby: b`, a new cluster becomes the standby b of that archive instead (docs/operating/standby.md).
 archive: {}
 
+# A set-up file, which a Job applies at each installation and upgrade (docs/using/setup-files.md):
+#   --set-file setup.file=weir.yaml --set-file 'setup.files.sql/minutes\.sql=sql/minutes.sql'
+# `files` are those that it names, by their paths. They go into a ConfigMap, so give secrets as variables, which are the keys of the
+# Secret `secretName`. `options` are those of weirctl apply, and also count when a rollback applies an earlier file.
+setup: {}
+
 # The web console. With an Ingress, also name its addresses: config: {trusted-proxies: 10.0.0.0/8}
 console:
   replicas: 1 # more need sticky sessions

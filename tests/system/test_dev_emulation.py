@@ -250,6 +250,28 @@ def test_hooks(start, tmp_path, capfd):
         assert '"completed": false' in fetch(f"{dev.url}/_localstack/init/ready")[1]
 
 
+def test_a_setup_file(start, env, tmp_path):
+    (file := tmp_path / "weir.yaml").write_text("streams: {orders: {archive: 6h, retention: 2y}}\nqueues: [jobs]\nusers: [ann]\n"
+                                                "targets: {lake: {folder: /srv/lake}}\narchive: {target: lake}\n")
+    with start("--apply", file, WEIR_BOOTSTRAP="127.0.0.1:1") as dev:
+        def typed(command):
+            port = dev.url.rpartition(":")[2]
+            return subprocess.run(["bash", "-ec", f'eval "$(weir dev env --port {port})"; {command}'], env=env,
+                                  capture_output=True, text=True, check=True).stdout
+
+        first = typed("weirctl export")
+        assert first == ("targets:\n  lake:\n    folder: /srv/lake\nstreams:\n  orders:\n    shards: 1\n    retention: 365d\n"
+                         "queues:\n  jobs: {}\nusers:\n  ann: {}\n")
+        assert typed(f"weirctl plan {file} --prune") == "No changes.\n"
+        typed("weir queue create other; weir dev reset")
+        assert typed("weirctl export") == first
+    for settings, said in ("wait: 1, dely: 2", "weir.yaml:2: queue jobs: unknown key 'dely'"), ("retention: 1h", "! loses the messages beyond"):
+        file.write_text(f"queues:\n  jobs: {{{settings}}}\n")
+        failed = subprocess.run(["weir", "dev", "--port", "0", "--queue", "jobs", "--apply", file], env=env, capture_output=True, text=True,
+                                timeout=patient(60), check=False)
+        assert failed.returncode == 2 and said in failed.stderr and not failed.stdout
+
+
 @main
 @pytest.mark.parametrize("options", ["--forward localhost:1", "--forward https://localhost:1", "--forward http://localhost:1/b",
                                      "--forward http://localhost:x", "--hooks missing", "--buckets b --forward http://localhost:1",

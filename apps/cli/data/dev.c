@@ -44,6 +44,7 @@ int run_dev(struct program *program, const char *const *words)
         .setting_count = all_values(args, "--set", settings),
         .buckets = args_given(args, "--buckets", 0),
         .forward = args_given(args, "--forward", 0),
+        .setup_file = args_given(args, "--apply", 0),
         .hooks = hooks,
         .hook_count = all_values(args, "--hooks", hooks),
         .verbose = args_given(args, "--verbose", 0) != NULL,

@@ -51,8 +51,12 @@ static enum status check_options(struct dev *dev)
     return status;
 }
 
-static enum status check_hooks(struct dev *dev)
+static enum status check_file_and_hooks(struct dev *dev)
 {
+    const char *file = dev->options->setup_file;
+    if (file != NULL && access(file, R_OK) != 0) {
+        return error_set(dev->error, STATUS_INVALID, "--apply: %s: %s", file, strerror(errno));
+    }
     for (size_t i = 0; i < dev->options->hook_count; i++) {
         const char *path = dev->options->hooks[i];
         AUTO(close_fd) int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -261,6 +265,16 @@ static enum status start(struct dev *dev)
     if (status == STATUS_OK && dev->cluster.console[0] != '\0') { /* no request waits for it */
         status = dev_servers_start(dev, DEV_CONSOLE, DEV_CONSOLE);
     }
+    if (status == STATUS_OK && dev->options->setup_file != NULL) {
+        status = run_step(dev, dev_apply_file);
+        if (status == STATUS_IO) {
+            return error_set(
+                dev->error, STATUS_INVALID, "%s could not be applied%s", dev->options->setup_file,
+                dev->options->dir == NULL
+                    ? ""
+                    : "; for more options, start without --apply and run weirctl apply");
+        }
+    }
     return status == STATUS_OK ? run_step(dev, dev_run_hooks) : status;
 }
 
@@ -345,10 +359,17 @@ static enum status serve(struct dev *dev)
 enum status dev_run(const struct dev_options *options, struct error *error)
 {
     /* The directory comes before the sockets, which its cleaner must not inherit. */
-    static enum status (*const steps[])(struct dev *) = {
-        check_options, dev_kafka_check,    check_hooks,   check_forward,
-        open_signals,  dev_directory_open, reserve_ports, dev_discovery_open,
-        start,         start_resetter,     serve};
+    static enum status (*const steps[])(struct dev *) = {check_options,
+                                                         dev_kafka_check,
+                                                         check_file_and_hooks,
+                                                         check_forward,
+                                                         open_signals,
+                                                         dev_directory_open,
+                                                         reserve_ports,
+                                                         dev_discovery_open,
+                                                         start,
+                                                         start_resetter,
+                                                         serve};
     struct dev dev = {.options = options,
                       .error = error,
                       .endpoint.fd = -1,

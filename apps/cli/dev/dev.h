@@ -19,6 +19,7 @@ struct dev_options {
     size_t queue_count;
     const char *const *settings; /* KEY=VALUE, for the brokers */
     size_t setting_count;
+    const char *setup_file;   /* or NULL */
     const char *const *hooks; /* directories */
     size_t hook_count;
     bool kafka, verbose, json;

@@ -1,9 +1,11 @@
-/* --hooks: scripts that set up the cluster before it counts as ready, as in LocalStack's ready.d. */
+/* What sets up the cluster before it counts as ready: the file of --apply, and the scripts of --hooks,
+ * as in LocalStack's ready.d. */
 #include <dirent.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -43,6 +45,30 @@ static bool run_script(const char *path, const char *interpreter)
     }
     int result = -1;
     return child > 0 && waitpid(child, &result, 0) == child && result == 0;
+}
+
+/* The plan is shown only after a failure, whose message may refer to it. */
+bool dev_apply_file(const struct dev *dev)
+{
+    AUTO(close_fd) int plan = memfd_create("plan", MFD_CLOEXEC);
+    pid_t child = plan < 0 ? -1 : dev_fork();
+    if (child == 0) {
+        set_variables(dev);
+        (void)dup2(plan, STDOUT_FILENO);
+        execl("/proc/self/exe", "weir", "apply", "--yes", "--", dev->options->setup_file, NULL);
+        perror("weir apply");
+        _exit(EXIT_FAILURE);
+    }
+    int result = -1;
+    if (child > 0 && waitpid(child, &result, 0) == child && result == 0) {
+        return true;
+    }
+    char text[BUFSIZ];
+    ssize_t size;
+    for (off_t at = 0; (size = pread(plan, text, sizeof(text), at)) > 0; at += size) {
+        (void)fwrite(text, 1, (size_t)size, stderr);
+    }
+    return false;
 }
 
 static void run_file(const char *path, const char *name, struct json *results)

@@ -139,6 +139,8 @@ void sweep_note(struct sweep *s, const char *kind, const char *name, const char 
 /* ---- hooks.c: such a step, too. A script that fails is reported, and is no reason to stop. ---- */
 
 bool dev_run_hooks(const struct dev *dev);
+/* Runs `apply` on the file of --apply. False: that has failed, and said why. */
+bool dev_apply_file(const struct dev *dev);
 
 /* ---- console.c ---- */
 

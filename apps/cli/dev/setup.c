@@ -266,10 +266,14 @@ void dev_serve_resets(const struct dev *dev)
         AUTO(close_fd) int caller = accept4(dev->resets, NULL, NULL, SOCK_CLOEXEC);
         bool good = caller >= 0 && (client != NULL || open_client(dev, &client)) &&
                     dev_empty(dev, client) && create_streams_and_queues(dev, client);
-        if (good && dev->options->hook_count > 0) {
+        bool has_file = dev->options->setup_file != NULL, has_hooks = dev->options->hook_count > 0;
+        if (good && (has_file || has_hooks)) {
             weir_client_close(client); /* no thread may be running at a fork */
             client = NULL;
-            good = run_hooks_again(dev);
+            good = !has_file || dev_apply_file(dev) ||
+                   dev_fail(dev->options->setup_file,
+                            "it could not be applied; weir dev has printed why");
+            good = good && (!has_hooks || run_hooks_again(dev));
         }
         const char *message = good ? DEV_RESET_DONE : last_failure;
         (void)send(caller, message, strlen(message), MSG_NOSIGNAL);

@@ -30,17 +30,14 @@ data:
 {{- end }}
 {{- end }}
 
-{{- /* (root): sets the archive up or follows it, with the administrator's certificate. The workers bring the store's credentials. */}}
-{{- define "weir.archiveJob" }}
-{{- with .Values.archive }}
-{{- $store := get ($.Values.storeCredentials | default dict) .target | required "archive.target must be a name in storeCredentials" }}
-{{- if not $.Values.archivist.replicas }}{{ fail "archive needs archivist.replicas" }}{{ end }}
-{{- $hasCa := and .recoveryKey (eq $.Values.certificates.issuer "job") }}
+{{- /* (root, name): the beginning of a Job with the administrator's certificate, up to its further volumes. */}}
+{{- define "weir.adminJob" }}
+{{- $values := (first .).Values }}
 ---
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: archive
+  name: {{ last . }}
 spec:
   backoffLimit: 20 # on an upgrade it waits for the last server
   template:
@@ -50,12 +47,21 @@ spec:
       restartPolicy: OnFailure
       automountServiceAccountToken: false
       enableServiceLinks: false
-      nodeSelector: {{ $.Values.archivist.nodeSelector | default dict | toJson }}
-      tolerations: {{ $.Values.archivist.tolerations | default list | toJson }}
+      nodeSelector: {{ $values.archivist.nodeSelector | default dict | toJson }}
+      tolerations: {{ $values.archivist.tolerations | default list | toJson }}
       securityContext: {runAsNonRoot: true, runAsUser: 7311, runAsGroup: 7311, fsGroup: 7311, seccompProfile: {type: RuntimeDefault}}
       volumes:
         - name: certificates
-          secret: {secretName: {{ eq $.Values.certificates.issuer "job" | ternary "weir-client" "weir-admin" }}, defaultMode: 0440}
+          secret: {secretName: {{ eq $values.certificates.issuer "job" | ternary "weir-client" "weir-admin" }}, defaultMode: 0440}
+{{- end }}
+
+{{- /* (root): sets the archive up or follows it, with the administrator's certificate. The workers bring the store's credentials. */}}
+{{- define "weir.archiveJob" }}
+{{- with .Values.archive }}
+{{- $store := get ($.Values.storeCredentials | default dict) .target | required "archive.target must be a name in storeCredentials" }}
+{{- if not $.Values.archivist.replicas }}{{ fail "archive needs archivist.replicas" }}{{ end }}
+{{- $hasCa := and .recoveryKey (eq $.Values.certificates.issuer "job") }}
+{{- include "weir.adminJob" (list $ "archive") }}
         {{- if $hasCa }}
         - name: authority
           secret: {secretName: weir-authority, defaultMode: 0440, optional: true, items: [{key: ca.crt, path: ca.crt}, {key: ca.key, path: ca.key}]}
@@ -78,6 +84,47 @@ spec:
           resources:
             requests: {cpu: 10m, memory: 32Mi}
             limits: {memory: 64Mi}
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+{{- end }}
+{{- end }}
+
+{{- /* (root): applies a set-up file. */}}
+{{- define "weir.setupJob" }}
+{{- with (.Values.setup).file }}
+{{- $setup := $.Values.setup }}
+{{- $files := merge (dict "weir.yaml" .) ($setup.files | default dict) }}
+{{- $data := dict }}
+{{- $items := list }}
+{{- range $path, $text := $files }}{{/* a ConfigMap's key cannot be a path such as sql/minutes.sql */}}
+  {{- $key := printf "%d-%s" (len $items) (regexReplaceAll "[^-_a-zA-Z0-9]" $path "-") }}
+  {{- $_ := set $data $key $text }}
+  {{- $items = append $items (dict "key" $key "path" $path) }}
+{{- end }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: weir-setup
+data: {{ toJson $data }}
+{{- include "weir.adminJob" (list $ "setup") }}
+        - name: setup
+          configMap: {name: weir-setup, items: {{ toJson $items }}}
+      containers:
+        - name: setup
+          args: {{ concat (list "apply") ($setup.options | default list) | toJson }}
+          {{- with $setup.secretName }}
+          envFrom: [{secretRef: {name: {{ quote . }}}}]
+          {{- end }}
+          env:
+            - {name: WEIR_BOOTSTRAP, value: "weir-bootstrap:7301"}
+            - {name: WEIR_ARCHIVE_STANDBY, value: {{ ($.Values.archive).standby | default "" | quote }}}
+            - {name: SETUP_CHECKSUM, value: {{ toJson $files | sha256sum | quote }}} # so that other files give another Job
+          volumeMounts:
+            - {name: certificates, mountPath: /etc/weir/certs, readOnly: true}
+            - {name: setup, mountPath: /etc/weir/setup, readOnly: true}
+          resources:
+            requests: {cpu: 10m, memory: 64Mi}
+            limits: {memory: 512Mi}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
 {{- end }}
 {{- end }}

@@ -92,7 +92,7 @@
 {{- range include "weir.load" (list $ $files) | fromJsonArray }}
   {{- if or $.Values.readsNodes (ne .metadata.name "weir-zone") }}{{ $objects = append $objects . }}{{ end }}
 {{- end }}
-{{- $more := print (include "weir.storeObjects" $) (include "weir.archiveJob" $) (include "weir.alerts" $) (include "weir.kafkaServices" $)
+{{- $more := print (include "weir.storeObjects" $) (include "weir.archiveJob" $) (include "weir.setupJob" $) (include "weir.alerts" $) (include "weir.kafkaServices" $)
       (include "weir.ingress" (list .Values.ingress "weir-api" "kinesis"))
       (include "weir.ingress" (list .Values.console.ingress "weir-console" "http")) }}
 {{- /* The output of `helm template` is applied as it is, so it must have no hooks. */}}
