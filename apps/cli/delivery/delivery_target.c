@@ -122,13 +122,19 @@ static enum status take_login(struct target *out, struct error *error)
 {
     char *host = strstr(out->url, "://");
     char *at = host == NULL ? NULL : strpbrk(host + 3, "@/?#");
-    if (at == NULL || *at != '@') {
+    if (at == NULL || strchr(at, '@') == NULL) {
         return STATUS_OK;
     }
     host += 3;
+    char *password = memchr(host, ':', (size_t)(at - host));
+    /* In ann:pass/word@host, what follows the colon is no port. */
+    if (*at != '@' && (password == NULL || *host == '[' ||
+                       password + 1 + strspn(password + 1, "0123456789") == at)) {
+        return STATUS_OK;
+    }
+    bool is_ambiguous = *at != '@' || at[1 + strcspn(at + 1, "@/?#")] == '@';
     *at = '\0';
-    char *password = strchr(host, ':');
-    if (strchr(host, '%') != NULL) {
+    if (is_ambiguous || strchr(host, '%') != NULL) {
         return error_set(error, STATUS_INVALID,
                          "give a name or password with special characters by --user and "
                          "WEIR_ENDPOINT_KEY");

@@ -18,8 +18,7 @@ static enum status check_database(const struct target *target, struct error *err
     if (path == NULL || path == host + 3 || path[1] == '\0' || strchr(url, '@') != NULL) {
         return error_set(
             error, STATUS_INVALID,
-            "a database's address must be postgresql://HOST:PORT/DATABASE, without a user, not '%s'",
-            url);
+            "a database's address must be postgresql://HOST:PORT/DATABASE, without a user");
     }
     return STATUS_OK;
 }

@@ -93,9 +93,8 @@ enum status target_check_url(const char *url, bool may_have_path, struct error *
     const char *host = strstr(url, "://");
     bool known = strncmp(url, "https://", 8) == 0 || strncmp(url, "http://", 7) == 0;
     if (!known || host[3] == '\0' || host[3] == '/') {
-        return error_set(
-            error, STATUS_INVALID,
-            "an object store's address must be https://HOST:PORT (or http://), not '%s'", url);
+        return error_set(error, STATUS_INVALID,
+                         "an object store's address must be https://HOST:PORT (or http://)");
     }
     size_t length = strcspn(host + 3, "/?#@ ");
     if (may_have_path && host[3 + length] != '@' && strpbrk(url, " \r\n") == NULL) {
@@ -103,7 +102,7 @@ enum status target_check_url(const char *url, bool may_have_path, struct error *
     }
     if (host[3 + length] != '\0' && strcmp(host + 3 + length, "/") != 0) {
         return error_set(error, STATUS_INVALID,
-                         "an object store's address must end after its host and port: '%s'", url);
+                         "an object store's address must end after its host and port");
     }
     return STATUS_OK;
 }
