@@ -1,5 +1,6 @@
 """weirctl export, plan and apply."""
 import json
+import re
 import signal
 import subprocess
 
@@ -319,3 +320,26 @@ def test_the_same_file_as_other_programs_save_it(files):
     for saved in text.encode(), text.encode("utf-8-sig"), text.encode("utf-16"), text.replace("\n", "\r\n").encode(), f"---\n{text}...\n".encode():
         assert {one["key"]: one["to"] for one in files.changes(saved)["create", "a"]["settings"]} == {"shards": "10", "tags.country": "no", "tags.city": "Köln"}
     assert "--encoding" in files.plan(text.encode("cp1252"), code=MISTAKE).stderr
+
+
+def test_prune_keeps_what_is_needed_outside_the_file(files, tmp_path):
+    files.write(MINUTES, "minutes.sql")
+    files.apply(f"streams: ['@orders', '@sums', '@idle']\nqueues: ['@orders/mailer']\ntargets: {{'@lake': {{folder: {tmp_path}}}}}\n"
+                "deliveries: {'@raw': {stream: '@orders', target: '@lake'}}\nsql: {'@minutes': {file: minutes.sql}}")
+    before = files.export()
+    said = files.run("apply", files.write("prefix: '@'\nstreams:\ntargets:"), "--prune", code=MISTAKE).stderr.replace(files.prefix, "")
+    assert {line.split("would delete ")[1].split(" needs")[0] for line in said.splitlines()} == {
+        "stream orders, which queue orders/mailer", "stream orders, which delivery raw", "target lake, which delivery raw",
+        "stream orders, which SQL application minutes", "stream sums, which SQL application minutes"}
+    assert files.export() == before
+    assert list(files.changes("prefix: '@'\nstreams: ['@orders', '@sums']", "--prune")) == [("delete", "idle")]
+    files.apply("prefix: '@'\nstreams:\ntargets:\nqueues:\ndeliveries:\nsql:", "--prune")
+
+
+def test_a_password_with_special_characters_is_not_shown(files):
+    for target, url in (("postgres", "postgresql://ann:a@hunter2@127.0.0.1:9/db"), ("postgres, user: ann", "postgresql://ann:1/hunter2@127.0.0.1:9/db"),
+                        ("http", "https://ann:a/hunter2@127.0.0.1:9/x"), ("s3, worker-credentials: true", "https://ann:hunter2@127.0.0.1:9")):
+        files.env["URL"] = url
+        done = files.plan("targets: {t: {%s}}" % re.sub(r"^\w+", r"\g<0>: {env: URL}", target), code=MISTAKE)
+        assert "target t: " in done.stderr and "hunter2" not in done.stderr + done.stdout
+    files.plan(b"targets: {t: {http: 'https://127.0.0.1:9/to/@ann'}}")

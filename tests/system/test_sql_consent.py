@@ -13,7 +13,7 @@ def refusal(c, *words, sql=None):
     return done.stderr
 
 
-def test_a_table_whose_rows_have_expired_needs_consent(own_cluster, monkeypatch):
+def test_a_table_whose_rows_have_expired_needs_consent(own_cluster, monkeypatch, tmp_path):
     c, tables = own_cluster, "CREATE TABLE f (k INT PRIMARY KEY NOT ENFORCED, v INT); CREATE TABLE e (k INT);"
     joined = tables + output("o", "SELECT e.k, f.v FROM e LEFT JOIN f FOR SYSTEM_TIME AS OF PROCTIME() ON e.k = f.k")
     counted = tables + output("p", "SELECT COUNT(*) AS n FROM f")
@@ -21,7 +21,8 @@ def test_a_table_whose_rows_have_expired_needs_consent(own_cluster, monkeypatch)
         c.create(name, 1)
     c.run("weir", "put", "f", stdin=lines([{"k": 1, "v": 7}]))
     c.run("weirctl", "sql", "create", "early", "-", stdin=joined)
-    c.run("weirctl", "sql", "create", "plain", "-", stdin=tables + output("p", "SELECT k FROM e"))
+    for name in "plain", "filed":
+        c.run("weirctl", "sql", "create", name, "-", stdin=tables + output("p", "SELECT k FROM e"))
     c.run("weir", "put", "e", stdin=lines([{"k": 1}]))
     wait_for("the join", 60, lambda: rows_of(c, "o") == [(1, 7)])
     expire_input(c, monkeypatch)
@@ -37,6 +38,11 @@ def test_a_table_whose_rows_have_expired_needs_consent(own_cluster, monkeypatch)
                        (("weir", "sql", "--until-now", "-c", joined), None)]:
         assert "old records of f may have expired" in refusal(c, *words, sql=sql)
         c.run(*words, "--accept-loss", stdin=sql)
+
+    (tmp_path / "joined.sql").write_text(joined)
+    (file := tmp_path / "weir.yaml").write_text("sql: {filed: {file: joined.sql}}")
+    assert "whose records have expired; needs --accept-loss" in c.run("weirctl", "apply", file, check=False).stdout
+    assert "updated SQL application filed" in c.run("weirctl", "apply", file, "--accept-loss").stdout
 
 
 def test_an_old_stream_that_has_lost_no_record_needs_no_consent(own_cluster, monkeypatch):

@@ -248,6 +248,18 @@ def test_one_filter_in_two_branches_leaves_their_windows_whole(own_cluster):
     assert not finish(c, 90)
 
 
+def test_apply_changes_nothing_if_an_update_could_repeat_results(own_cluster, tmp_path):
+    c = own_cluster
+    start(c, SHARED % "x")
+    (tmp_path / "a.sql").write_text(SHARED % "y")
+    (file := tmp_path / "weir.yaml").write_text("queues: [earlier]\nsql: {a: {file: a.sql}}")
+    assert "needs --accept-repeats" in c.run("weirctl", "plan", file, check=False).stdout
+    assert "needs --accept-repeats" in c.run("weirctl", "apply", file, check=False).stderr
+    assert "earlier" not in c.run("weirctl", "queue", "list").stdout
+    c.run("weirctl", "apply", file, "--accept-repeats")
+    assert describe(c)["version"] == 2
+
+
 def test_an_output_cannot_adopt_a_window_that_must_stay_full(own_cluster, own_admin):
     c, sql = own_cluster, SHARED
     start(c, sql % "x")

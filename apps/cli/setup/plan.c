@@ -133,7 +133,15 @@ void setup_require(struct setup *setup, struct setup_resource *wanted, const cha
     /* Who may not list them finds out when the step runs. */
     const struct setup_list *list = setup_found(setup, id);
     const struct setup_resource *found = setup_find(list, "", name);
-    if (found == NULL && list->error.status == WEIR_OK) {
+    if (wanted->line == 0) {
+        if (found != NULL && is_other(setup, found)) {
+            (void)fprintf(
+                stderr,
+                "%s: --prune would delete %s, which %s needs: keep it in the file, or delete that first\n",
+                setup->path, setup_label(setup, found), setup_label(setup, wanted));
+            setup->mistakes++;
+        }
+    } else if (found == NULL && list->error.status == WEIR_OK) {
         setup_mistake(setup, wanted, key, "neither the file nor the cluster has the %s '%s'",
                       setup_kinds[id]->noun, name);
     } else if (found != NULL && setup->prunes && is_other(setup, found)) {
@@ -223,6 +231,26 @@ static void plan_kind(struct setup *setup, enum setup_kind_id id)
     }
 }
 
+/* A file with only `streams:` must not take the stream from a delivery, of which it says nothing. */
+static void check_what_stays(struct setup *setup)
+{
+    static const enum setup_kind_id kinds[] = {SETUP_TARGETS, SETUP_QUEUES, SETUP_SQL,
+                                               SETUP_DELIVERIES};
+    for (size_t k = 0; k < sizeof(kinds) / sizeof(kinds[0]); k++) {
+        const struct setup_list *list = setup_found(setup, kinds[k]);
+        for (size_t i = 0; !setup->wanted[kinds[k]].is_present && i < list->count; i++) {
+            struct setup_resource *found = list->all[i];
+            if (setup_covers(setup, found) && setup->failure == EXIT_CODE_OK) {
+                setup_show(setup, found);
+                check_references(setup, found);
+                if (setup_kinds[kinds[k]]->require != NULL) {
+                    setup_kinds[kinds[k]]->require(setup, found);
+                }
+            }
+        }
+    }
+}
+
 int setup_plan(struct setup *setup)
 {
     int code = setup_read(setup);
@@ -237,6 +265,10 @@ int setup_plan(struct setup *setup)
     for (enum setup_kind_id id = SETUP_NONE + 1; code == EXIT_CODE_OK && id < SETUP_KIND_END;
          id++) {
         plan_kind(setup, id);
+        code = setup->failure;
+    }
+    if (code == EXIT_CODE_OK && setup->prunes && setup_count_others(setup) > 0) {
+        check_what_stays(setup);
         code = setup->failure;
     }
     for (enum setup_kind_id id = SETUP_KIND_END - 1;

@@ -127,6 +127,15 @@ static void show_queue(struct setup *setup, struct setup_resource *found)
     setup_show_tags(setup, found, row->tags, row->n_tags);
 }
 
+static void require_queues_stream(struct setup *setup, struct setup_resource *queue)
+{
+    size_t size = strcspn(queue->name, "/");
+    if (queue->name[size] != '\0') {
+        setup_require(setup, queue, NULL, SETUP_STREAMS,
+                      setup_text(setup, bytes_of(queue->name, size)));
+    }
+}
+
 static void check_queue_settings(struct setup *setup, struct setup_resource *wanted)
 {
     struct program program;
@@ -145,10 +154,7 @@ static void check_queue_settings(struct setup *setup, struct setup_resource *wan
     }
     put_queue_settings(setup, wanted, &settings);
     setup_check_policies(setup, wanted, "policy", IAM_RESOURCE);
-    if (slash != NULL) {
-        setup_require(setup, wanted, NULL, SETUP_STREAMS,
-                      setup_text(setup, bytes_of(wanted->name, (size_t)(slash - wanted->name))));
-    }
+    require_queues_stream(setup, wanted);
 }
 
 /* The words are the queue, a tag's key and, unless it is removed, its value. */
@@ -236,4 +242,5 @@ const struct setup_kind setup_queues = {
     .show = show_queue,
     .check_name = setup_check_name,
     .check = check_queue_settings,
-    .change = change_queue};
+    .change = change_queue,
+    .require = require_queues_stream};

@@ -138,6 +138,8 @@ struct setup_kind {
     void (*check)(struct setup *setup, struct setup_resource *wanted);
     /* Adds the steps for one that is new or has changes. NULL: setup_add_command(). */
     void (*change)(struct setup *setup, struct setup_resource *wanted);
+    /* Calls setup_require() for what one of the cluster's needs, if no key says so. */
+    void (*require)(struct setup *setup, struct setup_resource *found);
     /* Adds the steps that delete one. NULL: the command `remove`, or without that, it stays. */
     void (*drop)(struct setup *setup, struct setup_resource *found);
 };
@@ -221,7 +223,8 @@ void setup_fail(struct setup *setup, const struct setup_resource *resource,
 
 /* ---- plan.c ---- */
 
-/* A mistake at `key`, unless the file has that resource, or the cluster has it and keeps it. */
+/* A mistake at `key`, unless the file has that resource, or the cluster has it and keeps it. If
+ * `wanted` is one of the cluster's, it is a mistake only to delete what that needs. */
 void setup_require(struct setup *setup, struct setup_resource *wanted, const char *key,
                    enum setup_kind_id id, const char *name);
 

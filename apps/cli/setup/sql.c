@@ -120,6 +120,14 @@ static void require_streams(struct setup *setup, struct setup_resource *wanted,
     }
 }
 
+static void require_stored_streams(struct setup *setup, struct setup_resource *found)
+{
+    struct definition_body body = {0};
+    if (read_body(setup, found, &body)) {
+        require_streams(setup, found, &body);
+    }
+}
+
 /* Plans the code as `sql create` or `sql update` would, for its mistakes and the names of its tables. */
 static void check_code(struct setup *setup, struct setup_resource *wanted,
                        const struct setup_entry *code)
@@ -225,7 +233,7 @@ static void foresee_update(struct setup *setup, struct setup_resource *wanted,
 {
     struct setup_step dry = *step;
     struct program program;
-    size_t lost = 0;
+    struct sql_consents needs = {0};
     if (creates_streams(setup)) {
         wanted->note =
             "whether it keeps its state shows once the new resources exist; if not, apply stops there without --accept-loss";
@@ -235,10 +243,16 @@ static void foresee_update(struct setup *setup, struct setup_resource *wanted,
     dry.option_count = 0;
     setup_option(setup, &dry, "dry-run", NULL);
     if (setup_parse(setup, wanted, &dry, &program) &&
-        sql_count_losses(&program, dry.words, &lost) != EXIT_CODE_OK) {
+        sql_foresee(&program, dry.words, &needs) != EXIT_CODE_OK) {
         setup->mistakes++;
-    } else if (lost > 0) {
-        wanted->loss = "state, which weirctl sql update --dry-run lists";
+    }
+    wanted->loss = needs.loss;
+    if (needs.repeats) {
+        wanted->note = "the update could write results again, which needs --accept-repeats";
+    }
+    if (needs.repeats && setup->is_applied &&
+        args_given(&setup->program->args, "--accept-repeats", 0) == NULL) {
+        setup_mistake(setup, wanted, NULL, "%s", wanted->note);
     }
 }
 
@@ -264,7 +278,7 @@ static void change_application(struct setup *setup, struct setup_resource *wante
         }
         if (wanted->found == NULL
                 ? setup_get(wanted, "accept-loss") != NULL
-                : setup->program->accept_loss && (wanted->loss != NULL || wanted->note != NULL)) {
+                : setup->program->accept_loss && (wanted->loss != NULL || creates_streams(setup))) {
             setup_option(setup, step, "accept-loss", NULL);
         }
         if (wanted->found != NULL &&
@@ -296,4 +310,5 @@ const struct setup_kind setup_sql = {
     .show = show_application,
     .check_name = setup_check_name,
     .check = check_application,
-    .change = change_application};
+    .change = change_application,
+    .require = require_stored_streams};

@@ -465,6 +465,13 @@ static void check_subscription(struct setup *setup, struct setup_resource *wante
     setup_put(setup, wanted, "dead-letter", dead == NULL ? NULL : short_endpoint(setup, dead),
               NULL);
     check_attributes(setup, wanted);
+    if (setup->updates_secrets && wanted->found != NULL &&
+        strstr(wanted->name, ":" URL_HIDDEN "@") != NULL) {
+        (void)fprintf(
+            stderr,
+            "%s: note: %s keeps its password: for another, run topic unsubscribe, and apply again\n",
+            setup->program->name, setup_label(setup, wanted));
+    }
     if (strchr(wanted->name, ':') == NULL) {
         setup_require(setup, wanted, NULL, SETUP_QUEUES, wanted->name);
     } else if (strncmp(wanted->name, "stream:", 7) == 0) {

@@ -63,9 +63,15 @@ struct sql_source {
 /* Checks and starts an application, at --from; the exit code. */
 int sql_create(struct program *program, const char *name, const struct sql_source *source);
 
-/* For the command line of `sql update --dry-run`: how many operators would lose their state. Prints only
- * errors and warnings; the exit code. */
-int sql_count_losses(struct program *program, const char *const *words, size_t *out);
+struct sql_consents {
+    const char *loss; /* what --accept-loss would give up; or NULL */
+    bool repeats;
+    bool lacks_rows; /* it is refused before its forecast, unless it accepts a loss */
+};
+
+/* For the command line of `sql update --dry-run`: what the update would have to be told to accept.
+ * Prints only errors and warnings; the exit code. */
+int sql_foresee(struct program *program, const char *const *words, struct sql_consents *out);
 /* The TASKS of `sql scale`; the exit code. */
 struct parallelism;
 int sql_read_parallelism(struct program *program, const char *text, struct parallelism *out);

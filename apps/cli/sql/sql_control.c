@@ -138,7 +138,8 @@ struct draft {
     struct sql_start start;
     struct plan *plan;
     struct forecast forecast;
-    struct json body; /* empty in a dry run */
+    struct sql_consents *consents; /* a dry run fills it; or NULL */
+    struct json body;              /* empty in a dry run */
 };
 
 static void draft_release(struct draft *draft)
@@ -166,6 +167,22 @@ static int finish(struct program *program, const char *name, int exit_code)
     }
     weir_definitions_free(list);
     return exit_code;
+}
+
+static int find_consents(struct program *program, struct preparation preparation,
+                         const struct forecast *forecast, struct sql_consents *out)
+{
+    struct weir_error error = {0};
+    preparation.accepts_loss = true; /* so that only repeats are refused */
+    enum weir_status status = forecast_check(&preparation, forecast, &error);
+    out->repeats = status == WEIR_INVALID;
+    out->loss = forecast->lost > 0 ? "state, which weirctl sql update --dry-run lists"
+                : forecast->leaves_stale_rows
+                    ? "the means to delete rows that an output has written"
+                : forecast->lacks_table_rows || out->lacks_rows
+                    ? "the rows of a table whose records have expired"
+                    : NULL;
+    return status == WEIR_OK || out->repeats ? EXIT_CODE_OK : program_error(program, &error);
 }
 
 /* The source with its tables, as a body that begins or goes on as `old` does. */
@@ -214,11 +231,18 @@ static int make_body(struct program *program, const struct sql_source *source,
     exit_code = exit_code == EXIT_CODE_OK ? read_time(program, &preparation.now_ms) : exit_code;
     if (exit_code == EXIT_CODE_OK &&
         definition_prepare(&preparation, &body, &draft->forecast, &error) != WEIR_OK) {
+        if (draft->consents != NULL && !program->accept_loss && error.status == WEIR_INVALID) {
+            draft->consents->lacks_rows = true; /* any other cause is reported by the next run */
+            return EXIT_CODE_OK;
+        }
         exit_code = program_error(program, &error);
     }
     forecast_warn(source, &draft->forecast);
     if (exit_code == EXIT_CODE_OK && draft->start.is_given) {
         forecast_start(program, plan, &body, &draft->forecast, draft->is_dry_run);
+    }
+    if (exit_code == EXIT_CODE_OK && draft->consents != NULL) {
+        return find_consents(program, preparation, &draft->forecast, draft->consents);
     }
     if (exit_code != EXIT_CODE_OK || draft->is_dry_run) {
         return exit_code;
@@ -374,12 +398,14 @@ static bool wait_for_worker(struct program *program, const char *name)
 }
 
 /* It goes on where it was: only --from begins anew. Without `path`, it keeps its SQL. */
-static int update(struct program *program, const char *name, const char *path, size_t *out_lost)
+static int update(struct program *program, const char *name, const char *path,
+                  struct sql_consents *out_consents)
 {
     AUTO(arena_release) struct arena arena = {0};
     AUTO(draft_release)
     struct draft draft = {.name = name,
                           .is_upgrade = path == NULL,
+                          .consents = out_consents,
                           .accepts_repeats =
                               args_given(&program->args, "--accept-repeats", 0) != NULL,
                           .is_dry_run = args_given(&program->args, "--dry-run", 0) != NULL};
@@ -413,9 +439,7 @@ static int update(struct program *program, const char *name, const char *path, s
             delete_tables(program, &body, draft.is_upgrade ? &body : NULL);
         }
     }
-    if (out_lost != NULL) {
-        *out_lost = draft.forecast.lost;
-    } else if (exit_code == EXIT_CODE_OK) {
+    if (exit_code == EXIT_CODE_OK && out_consents == NULL) {
         exit_code = forecast_print(program, name, draft.version, draft.is_dry_run, &draft.forecast);
     }
     weir_definitions_free(old);
@@ -427,10 +451,13 @@ int run_sql_update(struct program *program, const char *const *words)
     return update(program, words[0], words[1], NULL);
 }
 
-int sql_count_losses(struct program *program, const char *const *words, size_t *out)
+int sql_foresee(struct program *program, const char *const *words, struct sql_consents *out)
 {
     CHECK(args_given(&program->args, "--dry-run", 0) != NULL);
-    return update(program, words[0], words[1], out);
+    *out = (struct sql_consents){0};
+    int exit_code = update(program, words[0], words[1], out);
+    program->accept_loss = out->lacks_rows;
+    return out->lacks_rows ? update(program, words[0], words[1], out) : exit_code;
 }
 
 int run_sql_upgrade(struct program *program, const char *const *words)
