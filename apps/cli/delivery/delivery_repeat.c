@@ -73,7 +73,8 @@ static int read_original(struct repeat *r)
             ? "its name leaves no room for " REPEAT_SUFFIX
             : NULL;
     (void)snprintf(r->name, sizeof(r->name), "%.112s" REPEAT_SUFFIX, r->original);
-    (void)snprintf(r->application, sizeof(r->application), SPEC_APPLICATION "%s", r->name);
+    (void)snprintf(r->application, sizeof(r->application), SPEC_APPLICATION "%.112s" REPEAT_SUFFIX,
+                   r->original);
     return wrong == NULL ? EXIT_CODE_OK
                          : program_fail(r->program, WEIR_INVALID, "%s cannot be repeated: %s",
                                         r->original, wrong);
