@@ -37,10 +37,10 @@ jobs:
         run: |
           apt-get update && apt-get install -y --no-install-recommends ca-certificates git zstd
           git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # upgrade tests build the earlier releases
-      - uses: actions/cache/restore@v4
+      - uses: actions/cache/restore@v6
         id: cache
         with:
           path: /var/cache/weir-ci
@@ -49,16 +49,16 @@ jobs:
       - run: tests/run ${{ matrix.options }}
       - name: Save the caches and the history, also of failures
         if: ${{ !cancelled() }}
-        uses: actions/cache/save@v4
+        uses: actions/cache/save@v6
         with:
           path: /var/cache/weir-ci
           key: ${{ steps.cache.outputs.cache-primary-key }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: ${{ !cancelled() && contains(matrix.options, '--record') }}
         with:
           name: results-${{ strategy.job-index }}
           path: tests/costs
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: failure()
         with:
           name: logs-${{ strategy.job-index }}
