@@ -10,7 +10,7 @@ import sys
 from pathlib import Path
 
 import rattler  # type: ignore[import]
-from rattler.exceptions import SolverError  # type: ignore[import]
+from rattler.exceptions import GatewayError, SolverError  # type: ignore[import]
 
 UNAVAILABLE = 3
 COMPLETE_PLATFORM = "linux-64"  # it has every pinned package, so a missing one is an error there
@@ -21,6 +21,9 @@ async def install(prefix: Path, cache: Path, specs: list[str]) -> int:
     try:
         records = await rattler.solve(["conda-forge"], specs, gateway=rattler.Gateway(cache / "index"),
                                       virtual_packages=rattler.VirtualPackage.detect())
+    except GatewayError as error:
+        print(f"conda-forge cannot be reached. Behind a proxy, set https_proxy, and SSL_CERT_FILE to its CA.\n{error}", file=sys.stderr)
+        return 1
     except SolverError:
         if platform == COMPLETE_PLATFORM:
             raise
