@@ -7,9 +7,8 @@
 
 static uint32_t sum_of(const struct definition_body *body)
 {
-    uint32_t sum =
-        crc32c(definition_revision(body) + (body->is_old_text << 8) + (body->clock_resets << 9),
-               body->sql.data, body->sql.size);
+    uint32_t flags = ((uint32_t)body->is_old_text << 8) + ((uint32_t)body->clock_resets << 9);
+    uint32_t sum = crc32c(definition_revision(body) + flags, body->sql.data, body->sql.size);
     sum = body->forms.size > 0 ? crc32c(sum, body->forms.data, body->forms.size) : sum;
     for (size_t i = 0; i < body->table_count; i++) {
         sum = crc32c(sum + body->stored[i].checksum, body->tables[i].data, body->tables[i].size);

@@ -256,7 +256,8 @@ static enum status apply_record(struct filing *f, struct bytes record, const str
     struct row row;
     if (item->writer != 0) {
         const struct row_source source = {record, item};
-        return apply_row(f, &row, read_source(f, &f->reader, source, &row), source);
+        read = read_source(f, &f->reader, source, &row);
+        return apply_row(f, &row, read, source);
     }
     while (status == STATUS_OK &&
            (read = row_read(&f->reader, &record, &row, &f->why)) != STATUS_NOT_FOUND) {
