@@ -12,7 +12,7 @@ import tempfile
 TREE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.path.insert(0, os.path.join(TREE, "tests", "integration"))
 
-from cluster import Skipped, expect, need_program, patient, propagation  # noqa: E402
+from cluster import Skipped, expect, need_program, not_installed, patient, propagation  # noqa: E402
 from harness.base import CommandFailed  # noqa: E402
 
 CACHE = os.environ.get("WEIR_TEST_CACHE", os.path.join(TREE, "build", "deploy"))
@@ -78,6 +78,13 @@ def debian_root(name=None):
         finally:
             shutil.rmtree(root, ignore_errors=True)
     return path
+
+
+def conda_python() -> str:
+    """The prefix of a Python that is new enough for the wheels, which Debian's is not. It needs nothing but glibc."""
+    prefix = os.path.realpath(os.path.join(TREE, "build/tools/glibc-2.34"))
+    expect(os.path.isdir(prefix), not_installed("conda-forge's Python"))
+    return prefix
 
 
 def in_root(root, script, binds=(), timeout=1800):
