@@ -10,7 +10,7 @@ from botocore.auth import SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
-from .base import expect, need_program, wait_for
+from .base import expect, wait_for
 from .iceberg import BUCKET, KEY, REGION, SECRET
 from .postgres import free_port
 
@@ -21,7 +21,6 @@ class Nessie:
     def __init__(self, lakehouse):
         import maven
         maven.prepare("nessie")
-        java = os.path.join(os.path.dirname(os.path.realpath(need_program("jwebserver"))), "java")  # it needs Java 21
         self.lakehouse, self.port = lakehouse, free_port()
         self.url = f"http://{lakehouse.host}:{self.port}/iceberg"
         s3 = "nessie.catalog.service.s3.default-options"
@@ -31,7 +30,7 @@ class Nessie:
                     "nessie.catalog.warehouses.lake.location": f"s3://{BUCKET}/nessie", f"{s3}.region": REGION,
                     f"{s3}.endpoint": lakehouse.store_url, f"{s3}.path-style-access": "true",
                     f"{s3}.access-key": "urn:nessie-secret:quarkus:store", "store.name": KEY, "store.secret": SECRET}
-        server = lakehouse.start("nessie", java, *maven.THRIFTY, "-Xmx1g", *(f"-D{name}={value}" for name, value in settings.items()),
+        server = lakehouse.start("nessie", "java", *maven.THRIFTY, "-Xmx1g", *(f"-D{name}={value}" for name, value in settings.items()),
                         "-jar", *glob.glob(os.path.join(maven.FOLDER, "nessie", "lib", "*.jar")))
 
         def is_up():

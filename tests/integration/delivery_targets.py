@@ -24,7 +24,7 @@ import time
 import urllib.request
 
 import maven
-from cluster import Cluster, alone, arguments_of, expect, need_program, not_installed, run_all, wait_until, with_modules
+from cluster import Cluster, alone, arguments_of, expect, not_installed, run_all, wait_until, with_modules
 from harness.base import expect_throughout
 from harness.postgres import Home, Postgres, free_port
 from tools import run_main
@@ -86,7 +86,7 @@ class Elasticsearch(Home):
     name, prefix = "elasticsearch", "ES_"
 
     def java(self, _program):
-        return os.path.dirname(os.path.dirname(os.path.realpath(need_program("java"))))
+        return os.path.dirname(os.path.dirname(maven.OLD_JAVA))
 
     def __init__(self, program):
         expect(os.path.exists(os.path.join(program, "bin", self.name)), not_installed(program))

@@ -12,12 +12,13 @@ from cluster import TREE, Failed, expect, making, need_program, not_installed, p
 
 FOLDER = os.path.join(TREE, "build", "aws-libraries")
 SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "java")
-PLUGIN = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1"
+PLUGIN = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0"
 SEARCH_VERSION = "7.17.28"
 ELASTICSEARCH = os.path.join(FOLDER, f"elasticsearch-{SEARCH_VERSION}")
 APICURIO_VERSION = "2.3.1.Final"
 APICURIO = os.path.join(FOLDER, f"apicurio-{APICURIO_VERSION}")
-# Each folder of FOLDER: its POM, and the POM's properties.
+# Each folder of FOLDER: its POM, and the POM's properties. A library is older than its latest release where a test is about that
+# version, or where another library of the POM is built for it, as a connector is for its Flink.
 LIBRARIES = {
     **{version: ("pom.xml", f"-Dclient={version}") for version in ("3.5.1", "3.1.1", "2.7.2")},
     "1.15.3": ("one.xml", "-Dgroup=com.amazonaws", "-Dartifact=amazon-kinesis-client", "-Dwanted=1.15.3"),
@@ -36,13 +37,26 @@ LIBRARIES = {
     "iceberg": ("iceberg.xml",),
     "nessie": ("nessie.xml",),
     "debezium": ("debezium.xml",),
-    "glue-serde": ("one.xml", "-Dgroup=software.amazon.glue", "-Dartifact=schema-registry-serde", "-Dwanted=1.1.25"),
+    "glue-serde": ("one.xml", "-Dgroup=software.amazon.glue", "-Dartifact=schema-registry-serde", "-Dwanted=1.1.27"),
 }
+JAVA_VERSION, OLD_JAVA_VERSION = "25", "17"
+# For what was released before Java 24 removed the security manager: Spark 3.3 and Flink 1, for which the Kinesis connectors and the
+# reference of SQL are made, Elasticsearch 7 and Apicurio Registry 2.
+OLD_JAVA = os.path.join(TREE, "build", "tools", "java17", "lib", "jvm", "bin", "java")
+ON_OLD_JAVA = "spark", "flink", "flink-sql", "peer"
 THRIFTY = "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"  # these programs end before optimising them pays
 OPENED = [f"--add-opens=java.base/java.{package}=ALL-UNNAMED" for package in ("util", "lang", "time")]  # as Flink's scripts start it
 SPARK_OPENED = [f"--add-opens=java.base/{package}=ALL-UNNAMED"  # as spark-submit starts it
                 for package in ("java.lang", "java.lang.invoke", "java.net", "java.nio", "java.util", "sun.nio.ch", "sun.util.calendar")]
 SECONDS = 400  # for each thing that is waited for, on a busy machine
+
+
+def java(name: str) -> str:
+    """The program that runs the jars of this folder."""
+    if name not in ON_OLD_JAVA:
+        return need_program("java")
+    expect(os.path.exists(OLD_JAVA), not_installed(f"Java {OLD_JAVA_VERSION}"))
+    return OLD_JAVA
 
 
 def maven(goal, *settings, cwd):
@@ -113,8 +127,9 @@ def compile_source(name, source):
     compiled = os.path.join(folder, os.path.basename(source).replace(".java", ".class"))
     with making(folder):
         if not os.path.exists(compiled) or os.path.getmtime(compiled) < os.path.getmtime(path):
-            done = subprocess.run([need_program("javac"), *(f"-J{option}" for option in THRIFTY), "-cp", ".:lib/*", "-d", ".", path], cwd=folder,
-                                  capture_output=True, text=True, check=False)
+            release = OLD_JAVA_VERSION if name in ON_OLD_JAVA else JAVA_VERSION
+            done = subprocess.run([need_program("javac"), *(f"-J{option}" for option in THRIFTY), "--release", release, "-cp", ".:lib/*", "-d", ".",
+                                   path], cwd=folder, capture_output=True, text=True, check=False)
             expect(done.returncode == 0, f"javac {source}: {done.stderr[-3000:]}")
 
 
@@ -126,7 +141,7 @@ def install(name, source, pom, *settings):
 
 def prepare(name, source=None):
     """Fails unless the setup has downloaded this entry of LIBRARIES. Compiles `source` against it."""
-    need_program("java")
+    java(name)
     expect(is_fetched(name, *LIBRARIES[name]), not_installed(os.path.relpath(os.path.join(FOLDER, name), TREE)))
     if source:
         compile_source(name, source)
@@ -144,7 +159,7 @@ class Program:
         self.errors = os.path.join(cluster.dir, f"java-{name}.log")
         with open(self.errors, "a", encoding="utf-8") as errors:
             self.process = subprocess.Popen(
-                ["java", *THRIFTY, f"-Djava.io.tmpdir={cluster.dir}", f"-Djavax.net.ssl.trustStore={trust}",
+                [java(name), *THRIFTY, f"-Djava.io.tmpdir={cluster.dir}", f"-Djavax.net.ssl.trustStore={trust}",
                  "-Djavax.net.ssl.trustStorePassword=changeit", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", *settings,
                  "-cp", ".:lib/*", main, *map(str, arguments)],
                 cwd=os.path.join(FOLDER, name), env=dict(cluster.env, **(env or {})), text=True, stdin=subprocess.PIPE,

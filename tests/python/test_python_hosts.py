@@ -83,7 +83,9 @@ def request_all(listener):
 @pytest.mark.parametrize("before_the_fork", ["", "client.list_streams()\n"], ids=["unused", "used"])
 @pytest.mark.parametrize("options", ["--max-requests 8", "--max-requests 8 --enable-threads", "--max-requests 8 --lazy-apps", "--threads 2"])
 def test_uwsgi(host, listener, client, stream, options, before_the_fork):
-    """Workers with several threads are not recycled here: uWSGI 2.0.21 often hangs in that, with any application."""
+    """Workers with several threads are not recycled here: uWSGI 2.0.21 often hangs in that, with any application.
+
+    Debian's uWSGI embeds Debian's Python, which is older than the package requires. conda-forge has no build for ours."""
     with host(before_the_fork + WEB, need_program("uwsgi"), "--plugin", "python3", "--master", "--processes", "2", "--die-on-term", "--need-app",
               "--worker-reload-mercy", "20", "--min-worker-lifetime", "0", "--http-socket", f"fd://{listener.fileno()}", "--module", "app",
               *options.split(), pass_fds=[listener.fileno()]):

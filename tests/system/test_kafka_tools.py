@@ -115,8 +115,8 @@ def test_clickhouse_reads_and_writes_with_its_kafka_engine(copy, tmp_path):
     elements = "".join("<{0}>{1}</{0}>".format(name.replace(".", "_"), value) for name, value in settings.items())
     config.write_text(f"<clickhouse><send_crash_reports><enabled>false</enabled></send_crash_reports><kafka>{elements}</kafka></clickhouse>",
                       encoding="utf-8")
-    python = pathlib.Path(TREE, "build/tools/clickhouse/bin/python")
-    assert python.exists(), not_installed("build/tools/clickhouse")
+    python = pathlib.Path(TREE, "build/tools/iceberg/bin/python")
+    assert python.exists(), not_installed("build/tools/iceberg")
     with Lakehouse(None) as place:
         clickhouse = place.start("clickhouse", python, "-I", "-c", CLICKHOUSE, f"{tmp_path}/data?config-file={config}")
         sql = clickhouse.call

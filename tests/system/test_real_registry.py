@@ -53,7 +53,7 @@ def apicurio(rig):
     jar, = pathlib.Path(maven.APICURIO).glob("*-runner.jar")
     url, log = f"http://127.0.0.1:{(port := free_port())}", pathlib.Path(rig.cluster.dir, "apicurio.txt")
     with log.open("w") as output, subprocess.Popen(
-            ["java", *maven.THRIFTY, "-Xmx512m", "-Dquarkus.http.host=127.0.0.1", f"-Dquarkus.http.port={port}", "-jar", jar],
+            [maven.OLD_JAVA, *maven.THRIFTY, "-Xmx512m", "-Dquarkus.http.host=127.0.0.1", f"-Dquarkus.http.port={port}", "-jar", jar],
             cwd=rig.cluster.dir, stdout=output, stderr=output) as server:
         def is_up():
             assert server.poll() is None, log.read_text()[-3000:]

@@ -74,7 +74,7 @@ class Flink:
 
     def ask(self, **request: object) -> dict:
         self.process = self.process or subprocess.Popen(
-            ["java", *maven.THRIFTY, *maven.OPENED, "-Xms512m", "-Duser.timezone=UTC", "-Duser.language=en", "-Dfile.encoding=UTF-8",
+            [maven.java(JARS), *maven.THRIFTY, *maven.OPENED, "-Xms512m", "-Duser.timezone=UTC", "-Duser.language=en", "-Dfile.encoding=UTF-8",
              f"-Djava.io.tmpdir={self.scratch}", "-cp", ".:lib/*", "FlinkSql"],
             cwd=self.folder, stdin=subprocess.PIPE, stdout=subprocess.PIPE, encoding="utf-8")
         print(json.dumps(request), file=self.process.stdin, flush=True)

@@ -12,9 +12,7 @@ from .framing import Connection, array, properties, string
 from .system import System
 
 CREATE_TOPICS, DELETE_TOPICS, TIMEOUT_MS = 19, 20, 60_000
-JDK_VERSION = "25.0.1"  # newer than that of the tests, for its faster TLS
-JDK = peers.TOOLS / f"openjdk-{JDK_VERSION}"
-JAVA = [JDK / "lib/jvm/bin/java", "-Xms1G", "-Xmx1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-cp", f"{maven.FOLDER}/kafka-server/lib/*"]
+JAVA = ["java", "-Xms1G", "-Xmx1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-cp", f"{maven.FOLDER}/kafka-server/lib/*"]
 
 
 class Kafka(System, peers.Peer):
@@ -28,8 +26,6 @@ class Kafka(System, peers.Peer):
     @staticmethod
     def install():
         maven.fetch("kafka-server", f"{HERE}/java/kafka.xml")
-        if not JAVA[0].exists():
-            peers.conda_install(JDK, f"openjdk=={JDK_VERSION}")
 
     def security(self):
         return {"listener.security.protocol.map": "DATA:PLAINTEXT,CONTROLLER:PLAINTEXT"}

@@ -72,12 +72,12 @@ public class Iceberg {
         }
         if (old.isEmpty()) return false;
         var files = OutputFileFactory.builderFor(table, 0, 0).build();
-        var factory = new GenericAppenderFactory(table.schema(), table.spec());
+        var factory = new GenericFileWriterFactory.Builder(table).dataFileFormat(FileFormat.PARQUET).build();
         Map<PartitionKey, DataWriter<Record>> writers = new HashMap<>();
         for (Record row : read(table)) {
             PartitionKey key = new PartitionKey(table.spec(), table.schema());
             key.partition(new InternalRecordWrapper(table.schema().asStruct()).wrap(row));
-            writers.computeIfAbsent(key, k -> factory.newDataWriter(files.newOutputFile(), FileFormat.PARQUET, k)).write(row);
+            writers.computeIfAbsent(key, k -> factory.newDataWriter(files.newOutputFile(), table.spec(), k)).write(row);
         }
         RewriteFiles rewrite = table.newRewrite().validateFromSnapshot(snapshot.snapshotId()).dataSequenceNumber(snapshot.sequenceNumber());
         old.forEach(rewrite::deleteFile);

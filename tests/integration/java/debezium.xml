@@ -4,7 +4,7 @@
     <artifactId>debezium</artifactId>
     <version>1</version>
     <properties>
-        <debezium>3.7.1.Final</debezium>
+        <debezium>3.8.0.Final</debezium>
     </properties>
     <dependencies>
         <dependency>

@@ -23,7 +23,7 @@
         <dependency>
             <groupId>org.apache.hadoop</groupId>
             <artifactId>hadoop-client-runtime</artifactId>
-            <version>3.4.3</version>
+            <version>3.5.0</version>
         </dependency>
         <dependency>
             <groupId>com.google.protobuf</groupId>
@@ -33,12 +33,12 @@
         <dependency>
             <groupId>org.xerial.snappy</groupId>
             <artifactId>snappy-java</artifactId>
-            <version>1.1.10.7</version>
+            <version>1.1.10.13</version>
         </dependency>
         <dependency>
             <groupId>org.slf4j</groupId>
             <artifactId>slf4j-nop</artifactId>
-            <version>2.0.16</version>
+            <version>2.0.20</version>
         </dependency>
     </dependencies>
 </project>

@@ -4,7 +4,7 @@
     <artifactId>iceberg</artifactId>
     <version>1</version>
     <properties>
-        <iceberg>1.10.1</iceberg>
+        <iceberg>1.12.0</iceberg>
     </properties>
     <dependencies>
         <dependency>
@@ -52,22 +52,22 @@
         <dependency>
             <groupId>org.xerial</groupId>
             <artifactId>sqlite-jdbc</artifactId>
-            <version>3.50.3.0</version>
+            <version>3.55.0.0</version>
         </dependency>
         <dependency>
             <groupId>org.apache.hadoop</groupId>
             <artifactId>hadoop-client-api</artifactId>
-            <version>3.4.1</version>
+            <version>3.5.0</version>
         </dependency>
         <dependency>
             <groupId>org.apache.hadoop</groupId>
             <artifactId>hadoop-client-runtime</artifactId>
-            <version>3.4.1</version>
+            <version>3.5.0</version>
         </dependency>
         <dependency>
             <groupId>org.slf4j</groupId>
             <artifactId>slf4j-simple</artifactId>
-            <version>2.0.17</version>
+            <version>2.0.20</version>
         </dependency>
     </dependencies>
 </project>

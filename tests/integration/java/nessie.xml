@@ -4,7 +4,7 @@
     <artifactId>nessie</artifactId>
     <version>1</version>
     <dependencies>
-        <!-- The whole server in one jar. -->
+        <!-- The whole server in one jar. Maven Central does not have that of the latest release. -->
         <dependency>
             <groupId>org.projectnessie.nessie</groupId>
             <artifactId>nessie-quarkus</artifactId>
