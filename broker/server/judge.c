@@ -8,6 +8,7 @@
 #include "broker/server/health.h"
 #include "broker/stream/shard/shard.h"
 #include "lib/access/native.h"
+#include "lib/iam/rights/resource.h"
 #include "proto/schema/data.pb-c.h"
 #include "proto/schema/history.pb-c.h"
 #include "proto/schema/locate.pb-c.h"
@@ -302,13 +303,16 @@ static bool allows_figures(const struct judge *j, struct session_call *call, uin
         id > UINT32_MAX ? NULL : route_stream(j->route, (uint32_t)id);
     char source[NET_SOURCE_BYTES];
     const struct access_caller caller = judge_caller(j, call, source);
-    if (!sees(&caller, stream)) {
-        session_reply_error(call, STATUS_DENIED, NULL,
-                            "the status of a shard needs a permission on its stream");
-        return false;
+    if (stream == NULL || stream_is_hidden(stream->name)) {
+        return allows_describing_cluster(j, call);
     }
-    return (stream != NULL && !stream_is_hidden(stream->name)) ||
-           allows_describing_cluster(j, call);
+    if (sees(&caller, stream)) {
+        return true;
+    }
+    return rights_stream_is_reserved(stream->name)
+               ? allows_describing_cluster(j, call)
+               : reject(call, STATUS_DENIED,
+                        "the status of a shard needs a permission on its stream");
 }
 
 static bool allows_status(const struct judge *j, struct session_call *call,
