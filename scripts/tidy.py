@@ -172,7 +172,7 @@ PARTS = {
                      "apps/analytics/live lib/kafka_batch proto/codec proto/wire "
                      "apps/analytics/snapshots apps/analytics/stated apps/registry apps/rejected client/admin lib/function lib/record lib/serde proto/schema "
                      "client/consumer client/handle client/producer client/queue client/reader",
-    "apps/console": "lib/setting apps/rejected lib/access lib/archive "
+    "apps/console": "lib/setting apps/rejected lib/access lib/archive client/producer lib/kafka_batch proto/route "
                     "apps/analytics/definition apps/cli/common apps/cli/data apps/cli/stream apps/status lib/aws lib/delivery/* lib/http lib/iam "
                     "client/admin lib/objects lib/oidc lib/process lib/topics proto/net proto/schema lib/gzip lib/record",
     "apps/cli": "lib/archive_file lib/setting "
@@ -199,7 +199,7 @@ PUBLIC = ("lib/serde/framed.h", "lib/serde/resolve.h", "lib/serde/value.h", "lib
           "apps/delivery/window/precedence.h", "controller/state/secret/archive_key.h",
           *(f"lib/archive_file/{name}.h" for name in ("cipher", "recovery_key", "state_bundle", "state_file")),
           "client/admin/stream_details.h", "client/queue/on_behalf.h", "client/producer/marks.h", "client/producer/strict.h",
-          "client/producer/stall.h", "client/producer/transcode.h",
+          "client/producer/stall.h", "client/producer/transcode.h", "lib/kafka_batch/whole.h",
           "client/admin/app_group.h", "client/admin/stream_key.h", "client/admin/stream_history.h", "client/consumer/memo.h", "lib/function/attempt.h",
           "client/admin/audit.h", "client/admin/token.h", "client/admin/whole.h", "client/admin/kafka_groups.h", "lib/team/stream_limits.h",
           "broker/stream/api/ordered.h", "broker/stream/shard/ordinals.h",

@@ -10,7 +10,7 @@ weir_library(console_api
             api/access.c api/archive.c api/cluster.c api/commands.c api/consumers.c api/deliveries.c api/flows.c api/find.c
             api/history.c api/lists.c api/live.c api/queues.c api/records.c api/shards.c api/sign_in.c api/sql.c
             api/single_sign_on.c api/streams.c api/tail.c api/topics.c
-    LINK console_request access analytics_definition client_program objects_trust oidc status topics weir_client)
+    LINK console_request access analytics_definition client_program kafka_whole objects_trust oidc status topics weir_client)
 target_compile_definitions(console_api PUBLIC WEIR_VERSION="${PROJECT_VERSION}")
 if(SANITIZE)
     target_compile_definitions(console_api PRIVATE WEIR_SANITIZED)

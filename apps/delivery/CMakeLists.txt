@@ -36,7 +36,7 @@ weir_library(delivery_transfer SOURCES transfer/send.c transfer/requests.c trans
     transfer/earlier.c transfer/backed_up.c transfer/pass.c transfer/reenter.c transfer/object.c transfer/leftovers.c
     transfer/results.c transfer/give_up.c transfer/keep.c transfer/rewound.c transfer/history.c transfer/untouched.c LINK delivery_function gzip)
 file(GLOB_RECURSE destinations CONFIGURE_DEPENDS destination/*.c)
-weir_library(delivery_destination SOURCES ${destinations} LINK delivery_transfer analytics_stated kafka_batch)
+weir_library(delivery_destination SOURCES ${destinations} LINK delivery_transfer analytics_stated kafka_whole)
 weir_library(delivery_redrive SOURCES redrive/redrive.c redrive/redrives.c redrive/lookup.c redrive/repeats.c redrive/resume.c
     redrive/retries.c redrive/kept.c redrive/overlap.c LINK delivery_transfer)
 weir_library(delivery_running SOURCES running/delivery.c running/lane.c running/correct.c running/order.c running/scan.c

@@ -26,12 +26,18 @@ void details_write_number(struct json *out, const char *name, int64_t number)
 
 void details_write(const struct weir_record_details *details, struct json *out)
 {
+    details_write_as("details", details, out);
+}
+
+void details_write_as(const char *member, const struct weir_record_details *details,
+                      struct json *out)
+{
     if (details == NULL) {
-        json_null(out, "details");
+        json_null(out, member);
         return;
     }
     struct bytes rest = bytes_of(details->headers, details->headers_size), name, value;
-    json_object_begin(out, "details");
+    json_object_begin(out, member);
     write_text_or_base64(out, "key", "key_base64", details_key(details));
     json_array_begin(out, "headers");
     while (rest.size > 0 && headers_next(&rest, &name, &value)) {

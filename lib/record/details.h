@@ -32,6 +32,9 @@ static inline bool details_framing(const struct weir_record_details *details, st
  * A key or value that is not UTF-8 is "key_base64" or "value_base64" instead. What the record lacks is
  * null, and so is the whole member if `details` is NULL. */
 void details_write(const struct weir_record_details *details, struct json *out);
+/* The same under another name, or as a value if `member` is NULL. */
+void details_write_as(const char *member, const struct weir_record_details *details,
+                      struct json *out);
 
 /* Writes a number of the details, which is negative if the record lacks it. */
 void details_write_number(struct json *out, const char *name, int64_t number);

@@ -56,10 +56,9 @@ static void try_filter(const struct params *params, struct bytes data, struct ar
 {
     AUTO(record_filter_release) struct record_filter filter = {0};
     AUTO(buf_release) struct buf cell = {0};
-    const struct weir_read_record record = {.data = data.data, .data_size = data.size};
     struct error error;
     if (record_filter_open(&filter, params, arena, &error) == STATUS_OK) {
-        CHECK(record_filter_test(&filter, &record) == STATUS_OK ||
+        CHECK(record_search_test(&filter.search, data) == STATUS_OK ||
               !record_filter_is_empty(&filter));
     }
     CHECK(csv_write_cell(data, ",", &cell) == STATUS_OK && memchr("=+-@", cell.data[1], 4) == NULL);

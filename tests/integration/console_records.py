@@ -56,7 +56,7 @@ def hostile_records(world):
         same(len(live.finish("searches", stream="hostile", key="a\0b")[0]), 1, "records of a key with a zero byte")
         same(live.events("bye"), [], "events that data has made")
     same(admin("GET /streams/:stream/export", stream="hostile", format="jsonl").decode(),
-         world.cluster.run("weir", "get", "hostile", "--json").stdout, "the export")
+         world.cluster.run("weir", "get", "hostile", "--details").stdout, "the export")
     rows = list(csv.DictReader(io.StringIO(admin("GET /streams/:stream/export", stream="hostile", format="csv").decode(), newline="")))
     expect(not any(cell.startswith(tuple("=+-@")) for row in rows for cell in row.values()), "a cell is a formula")
     same([row["data"].removeprefix("'").encode() or base64.b64decode(row["data_base64"]) for row in rows],

@@ -4,6 +4,7 @@
 
 #include "apps/registry/registry.h"
 #include "base/clock.h"
+#include "base/hex.h"
 #include "lib/record/details.h"
 #include "lib/record/framing.h"
 
@@ -76,6 +77,25 @@ struct shown_record decoder_show(struct decoder *decoder, const struct weir_read
         shown.may_decode_later = false;
     }
     return shown;
+}
+
+static bool is_hex_of(struct bytes text, struct bytes key)
+{
+    bool is_same = text.size == 2 + 2 * key.size && memcmp(text.data, "0x", 2) == 0;
+    for (size_t i = 0; is_same && i < key.size; i++) {
+        uint8_t byte = 0;
+        is_same = hex_read(text.data + 2 + 2 * i, 1, &byte) && byte == key.data[i];
+    }
+    return is_same;
+}
+
+bool shown_has_key(const struct shown_record *shown, struct bytes name)
+{
+    const struct bytes stored = bytes_of(shown->stored->key, shown->stored->key_size);
+    const struct bytes sent = shown->details != NULL ? details_key(shown->details) : stored;
+    return bytes_equal(name, stored) || bytes_equal(name, sent) ||
+           bytes_equal(name, bytes_of(shown->readable.key, shown->readable.key_size)) ||
+           (sent.size > 0 && is_hex_of(name, sent));
 }
 
 void decoder_release(struct decoder *decoder)

@@ -40,5 +40,8 @@ struct shown_record shown_as_stored(const struct weir_read_record *record,
 /* The result is valid until the next call. */
 struct shown_record decoder_show(struct decoder *decoder, const struct weir_read_record *record,
                                  const struct weir_record_details *details);
+/* Whether `name` is the record's key in any form: its partition key, the decoded key, the key that
+ * Kafka's producer sent, or the bytes of that as in "0x00ff". */
+bool shown_has_key(const struct shown_record *shown, struct bytes name);
 /* Before its client is closed. */
 void decoder_release(struct decoder *decoder);

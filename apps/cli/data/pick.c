@@ -65,7 +65,7 @@ static enum status choose_output(struct pick *pick, const struct program *progra
                                      .registry_name = registry,
                                      .decodes_keys = pick->decoding == DECODE_AS_ASKED &&
                                                      (!is_plain || pick->key != NULL)};
-    pick->needs_details = pick->shows_details || pick->format != NULL ||
+    pick->needs_details = pick->shows_details || pick->format != NULL || pick->key != NULL ||
                           pick->decoding != DECODE_NEVER; /* a schema's ID can be in a header */
     return STATUS_OK;
 }
@@ -103,11 +103,6 @@ void pick_close(struct pick *pick)
     decoder_release(&pick->decoder);
 }
 
-static bool has_partition_key(const struct weir_read_record *record, const char *key)
-{
-    return bytes_equal(bytes_of(record->key, record->key_size), bytes_of_string(key));
-}
-
 /* The exit code. A record that can never be decoded is shown as it is stored. One that only waits for its
  * schema might match --where, so it must not be passed over. */
 static int report_problem(const struct program *program, struct pick *pick,
@@ -132,17 +127,19 @@ bool pick_wants(const struct program *program, struct pick *pick,
                 const struct weir_read_record *record, const struct weir_record_details *details,
                 struct shown_record *out, int *code)
 {
-    bool has_key = pick->key == NULL || has_partition_key(record, pick->key);
+    *out = shown_as_stored(record, details);
+    bool has_key = pick->key == NULL || shown_has_key(out, bytes_of_string(pick->key));
     if (!has_key && !pick->decoder.decodes_keys) {
         return false;
     }
-    *out = pick->decoding == DECODE_NEVER ? shown_as_stored(record, details)
-                                          : decoder_show(&pick->decoder, record, details);
+    if (pick->decoding != DECODE_NEVER) {
+        *out = decoder_show(&pick->decoder, record, details);
+    }
     if (out->problem != NULL && !pick->leaves_problems &&
         (*code = report_problem(program, pick, out)) != EXIT_CODE_OK) {
         return false;
     }
-    if (!has_key && !has_partition_key(&out->readable, pick->key)) {
+    if (!has_key && !shown_has_key(out, bytes_of_string(pick->key))) {
         return false;
     }
     const struct bytes data = bytes_of(out->readable.data, out->readable.data_size);

@@ -36,12 +36,3 @@ void print_record_members(struct json *json, const char *stream, const char *sha
     json_number(json, "arrival_ms", record->position.arrival_ms);
     print_text_or_base64(json, "data", data);
 }
-
-void print_record(struct json *json, const char *stream, const char *shard,
-                  const struct weir_read_record *record)
-{
-    json_object_begin(json, NULL);
-    print_record_members(json, stream, shard, record);
-    json_object_end(json);
-    json_line_end(json);
-}

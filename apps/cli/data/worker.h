@@ -40,9 +40,7 @@ void worker_stop(void); /* any thread; a signal handler, too */
 
 /* The member `name`, or `name`_base64 if the value is not UTF-8. */
 void print_text_or_base64(struct json *json, const char *name, struct bytes value);
-/* One object: stream (unless NULL), shard, sequence_number, partition_key, arrival_ms, data or data_base64 (print.c). */
-void print_record(struct json *json, const char *stream, const char *shard,
-                  const struct weir_read_record *record);
-/* The same without the braces, for a caller that adds members. */
+/* Members of an object: stream (unless NULL), shard, sequence_number, partition_key, arrival_ms, data or
+ * data_base64 (print.c). */
 void print_record_members(struct json *json, const char *stream, const char *shard,
                           const struct weir_read_record *record);

@@ -12,11 +12,16 @@ static void write_cluster(struct call *call, const struct weir_archive *archive)
 {
     struct json *json = &call->json;
     size_t failing = 0;
+    const char *error = "";
     for (size_t i = 0; i < archive->worker_count; i++) {
         failing += archive->workers[i].error[0] != '\0';
+        error = error[0] != '\0' ? error : archive->workers[i].error;
     }
     bool knows_disks = archive->is_set && archive->disks_last_s <= UINT64_MAX / 1000;
     json_nonempty(json, "target", archive->target);
+    json_nonempty(json, "bucket", archive->bucket);
+    json_nonempty(json, "prefix", archive->prefix);
+    json_nonempty(json, "store_error", error);
     json_figure(json, "loss_ms", archive->state_bytes > 0 ? (double)archive->lag_ms : UNKNOWN);
     char unprotected[SITE_TEXT_BYTES];
     site_unprotected_text(archive, unprotected);

@@ -243,6 +243,9 @@ static void write_lease(const struct view *view, const struct description *d, si
     json_figure(json, "lag_records", figure_if(lag->records_known, lag->records));
     json_bool(json, "lag_is_upper_bound", lag->is_upper_bound);
     json_nonempty(json, "stuck", lease->stuck);
+    struct weir_position next; /* in a topic that has grown, it may lie in a closed shard */
+    bool has_next = weir_sequence_number_parse(lag->first_unread, &next) == WEIR_OK;
+    json_number(json, "next_shard", has_next ? next.shard : lease->shard);
     json_nonempty(json, "next_sequence_number", lag->first_unread);
     json_object_end(json);
 }

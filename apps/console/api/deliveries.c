@@ -93,7 +93,7 @@ void handle_object_name(struct call *call)
     (void)newest_read_stream(&newest, call, stream);
     json_bool(&call->json, "from_record", newest.count > 0);
     if (newest.count > 0) {
-        reading_visit_one(call, stream, &row.record, on_sample);
+        reading_visit_one(call, stream, &row.record, on_sample, call);
     } else {
         const struct shown_record blank = shown_as_stored(&row.record, NULL);
         (void)on_sample(&blank, call);

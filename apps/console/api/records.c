@@ -2,14 +2,18 @@
 #include <inttypes.h>
 
 #include "apps/cli/common/text.h"
-#include "apps/cli/data/worker.h"
+#include "apps/cli/data/pick.h"
 #include "apps/console/api/shared.h"
 #include "apps/console/records/newest.h"
 #include "apps/console/records/scan.h"
 #include "base/hash_key.h"
 #include "base/minmax.h"
+#include "base/random.h"
 #include "base/text.h"
+#include "client/admin/stream_details.h"
+#include "client/producer/transcode.h"
 #include "lib/gzip/gzip.h"
+#include "lib/kafka_batch/whole.h"
 #include "lib/record/csv_write.h"
 #include "lib/record/details.h"
 
@@ -38,7 +42,8 @@ void handle_records(struct call *call)
 /* ---- one record ---- */
 
 static void read_named(struct call *call,
-                       bool (*on_record)(const struct shown_record *shown, void *call))
+                       bool (*on_record)(const struct shown_record *shown, void *context),
+                       void *context)
 {
     AUTO(stream_release) struct weir_stream *stream = call_describe(call, false);
     uint64_t shard = params_number(&call->params, "shard", 0);
@@ -58,7 +63,7 @@ static void read_named(struct call *call,
                   shard, stream->name);
         return;
     }
-    reading_visit_one(call, stream, &wanted, on_record);
+    reading_visit_one(call, stream, &wanted, on_record, context);
 }
 
 /* `offset` is also that of the decoded part, so that a large record can be read in either form. */
@@ -108,7 +113,7 @@ static bool on_shown_record(const struct shown_record *shown, void *context)
 
 void handle_record(struct call *call)
 {
-    read_named(call, on_shown_record);
+    read_named(call, on_shown_record, call);
 }
 
 /* The stream exists, so its name has no character that would need quoting. */
@@ -140,7 +145,7 @@ static bool on_downloaded_record(const struct shown_record *shown, void *context
 
 void handle_download(struct call *call)
 {
-    read_named(call, on_downloaded_record);
+    read_named(call, on_downloaded_record, call);
 }
 
 /* ---- export ---- */
@@ -153,10 +158,11 @@ struct exporter {
     uint64_t left; /* records */
 };
 
-static enum status write_csv(const char *shard, const struct weir_read_record *record,
-                             struct buf *out)
+static enum status write_csv(const char *shard, const struct shown_record *shown, struct buf *out)
 {
+    const struct weir_read_record *record = shown->stored;
     AUTO(buf_release) struct buf encoded = {0};
+    AUTO(json_release) struct json details = {0};
     char sequence[WEIR_SEQUENCE_NUMBER_BYTES], arrival[TEXT_TIME_BYTES];
     struct bytes data = bytes_of(record->data, record->data_size);
     weir_sequence_number(&record->position, sequence);
@@ -169,14 +175,18 @@ static enum status write_csv(const char *shard, const struct weir_read_record *r
         encoded.size = base64_encoded_size(data.size);
         data.size = 0;
     }
-    const struct bytes cells[] = {bytes_of_string(shard), bytes_of_string(sequence),
-                                  bytes_of_string(arrival), bytes_of(record->key, record->key_size),
-                                  data};
-    enum status status = STATUS_OK;
+    const struct bytes cells[] = {bytes_of_string(shard),
+                                  bytes_of_string(sequence),
+                                  bytes_of_string(arrival),
+                                  bytes_of(record->key, record->key_size),
+                                  data,
+                                  buf_bytes(&encoded)};
+    details_write_as(NULL, shown->details, &details);
+    enum status status = details.failed ? STATUS_NO_MEMORY : STATUS_OK;
     for (size_t i = 0; i < sizeof(cells) / sizeof(cells[0]) && status == STATUS_OK; i++) {
         status = csv_write_cell(cells[i], ",", out);
     }
-    return status == STATUS_OK ? csv_write_cell(buf_bytes(&encoded), "\r\n", out) : status;
+    return status == STATUS_OK ? csv_write_cell(buf_bytes(&details.out), "\r\n", out) : status;
 }
 
 /* Waits for a slow client. False: the export has failed. */
@@ -193,16 +203,17 @@ static bool send_piece(struct exporter *exporter)
 
 static bool on_exported_record(const struct shown_record *shown, void *context)
 {
-    const struct weir_read_record *record = shown->stored;
+    const struct shown_record stored = shown_as_stored(shown->stored, shown->details);
     struct exporter *exporter = context;
-    const char *shard = exporter->scan->stream->shards[record->position.shard].id;
+    const char *shard = exporter->scan->stream->shards[shown->stored->position.shard].id;
     if (!record_scan_matches(exporter->scan, shown)) {
         return exporter->call->fault == FAULT_NONE;
     }
     if (exporter->is_csv) {
-        exporter->piece.failed |= write_csv(shard, record, &exporter->piece.out) != STATUS_OK;
+        exporter->piece.failed |= write_csv(shard, shown, &exporter->piece.out) != STATUS_OK;
     } else {
-        print_record(&exporter->piece, NULL, shard, record);
+        pick_print(&(const struct pick){.is_json = true, .shows_details = true}, NULL, shard,
+                   &stored, &exporter->piece);
     }
     return --exporter->left > 0 && (exporter->piece.out.size < PIECE_BYTES || send_piece(exporter));
 }
@@ -223,7 +234,8 @@ void handle_export(struct call *call)
     if (exporter.is_csv) {
         response_write(
             &call->response,
-            bytes_of_string("shard,sequence_number,arrival,partition_key,data,data_base64\r\n"));
+            bytes_of_string(
+                "shard,sequence_number,arrival,partition_key,data,data_base64,details\r\n"));
     }
     scan.reading.on_record = on_exported_record;
     scan.reading.context = &exporter;
@@ -238,14 +250,22 @@ void handle_export(struct call *call)
 
 /* ---- put ---- */
 
+struct putting {
+    struct call *call;
+    struct weir_record record; /* `data` is NULL if the original's is kept */
+    struct recent_put put;
+};
+
 static bool take_record(struct call *call, struct weir_record *out)
 {
-    struct bytes key = params_bytes(&call->params, "partition_key"),
-                 data = params_bytes(&call->params, "data");
-    const struct param *encoded = params_find(&call->params, "data_base64");
-    if ((encoded == NULL) == (params_find(&call->params, "data") == NULL)) {
+    const struct param *key = params_find(&call->params, "partition_key"),
+                       *text = params_find(&call->params, "data"),
+                       *encoded = params_find(&call->params, "data_base64");
+    bool has_original = params_find(&call->params, "sequence") != NULL;
+    struct bytes data = text != NULL ? text->text : (struct bytes){0};
+    if (text != NULL ? encoded != NULL : encoded == NULL && !has_original) {
         call_fail(call, FAULT_INVALID, "give either data or data_base64");
-    } else if (key.size == 0) {
+    } else if (key != NULL ? key->text.size == 0 : !has_original) {
         call_fail(call, FAULT_INVALID, "the partition key is empty");
     } else if (encoded != NULL) {
         uint8_t *decoded = call_take(call, base64_decoded_max(encoded->text.size), 1);
@@ -254,15 +274,18 @@ static bool take_record(struct call *call, struct weir_record *out)
         }
         data.data = decoded;
     }
-    *out = (struct weir_record){
-        .key = key.data, .key_size = key.size, .data = data.data, .data_size = data.size};
+    *out = (struct weir_record){.key = key != NULL ? key->text.data : NULL,
+                                .key_size = key != NULL ? key->text.size : 0,
+                                .data = data.data,
+                                .data_size = data.size};
     return call->fault == FAULT_NONE;
 }
 
 /* A form that was edited and sent with the same id is another record. */
 static uint64_t digest_of(const struct params *params)
 {
-    static const char *const names[] = {"id", "stream", "partition_key", "data", "data_base64"};
+    static const char *const names[] = {"id",          "stream",   "partition_key", "data",
+                                        "data_base64", "sequence", "sub_sequence"};
     uint64_t digest = 0;
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
         digest = idmap_mix(digest ^ hash_key_of_partition_key(params_bytes(params, names[i])).low);
@@ -270,50 +293,142 @@ static uint64_t digest_of(const struct params *params)
     return digest;
 }
 
-static enum weir_status put_record(struct call *call, const struct weir_record *record,
-                                   struct weir_position *out)
+/* With `details`, it becomes a record of Kafka's. */
+static void put_record(struct putting *putting, const struct weir_record_details *details)
 {
-    const struct weir_producer_options options = {.delivery_timeout_ms = PUT_MS};
+    struct call *call = putting->call;
+    struct weir_record record = putting->record;
+    struct weir_producer_options options = {.delivery_timeout_ms = PUT_MS};
     const char *stream = params_text(&call->params, "stream");
     struct weir_producer *producer = NULL;
+    AUTO(buf_release) struct buf wrapped = {0};
+    if (details != NULL) {
+        if (whole_wrap(details, bytes_of(record.key, record.key_size),
+                       bytes_of(record.data, record.data_size), &wrapped) != STATUS_OK) {
+            call_fail(call, FAULT_UNAVAILABLE, "out of memory");
+            return;
+        }
+        record.data = wrapped.data;
+        record.data_size = wrapped.size;
+        record.mark.low = 1; /* producer_transcode() needs an identity, and that a mark */
+        options.identity = call_format(call, "console/%" PRIx64, random_u64());
+    }
     enum weir_status status =
         weir_producer_open(call->client, stream, &options, PUT_MS, &producer, &call->error);
     if (status == WEIR_OK) {
-        status = weir_put_wait(producer, record, out, &call->error);
+        if (details != NULL) {
+            producer_transcode(producer, whole_transcode);
+        }
+        status = weir_put_wait(producer, &record, &putting->put.position, &call->error);
         weir_producer_close(producer);
     } else if (status == WEIR_NOT_FOUND) { /* or hidden from this user */
         (void)call_require(call, ACCESS_kinesis_PutRecords, "stream", stream);
     }
-    return status;
+    putting->put.is_stored = call_ok(call, status);
+}
+
+/* Whether a partition key and data are all of the record. */
+static bool is_plain(const struct shown_record *shown)
+{
+    const struct weir_record_details *details = shown->details;
+    const struct bytes key = bytes_of(shown->stored->key, shown->stored->key_size);
+    return key.size > 0 && (details == NULL ||
+                            (bytes_equal(details_key(details), key) && details->header_count == 0 &&
+                             !details->is_tombstone &&
+                             details->created_ms == (int64_t)shown->stored->position.arrival_ms));
+}
+
+/* The reading goes on to the next record if the named one is gone. */
+static bool is_named(const struct call *call, const struct weir_read_record *record)
+{
+    struct weir_position named;
+    return weir_sequence_number_parse(params_text(&call->params, "sequence"), &named) == WEIR_OK &&
+           named.offset == record->position.offset &&
+           params_number(&call->params, "sub_sequence", 0) == record->sub_sequence;
+}
+
+/* What the request lacks is the original's. A record whose producer chose the shard goes to the first
+ * hash key of that shard, which stays in the same partition through all splits. */
+static bool on_original(const struct shown_record *shown, void *context)
+{
+    struct putting *putting = context;
+    struct call *call = putting->call;
+    struct weir_record *record = &putting->record;
+    const struct weir_read_record *original = shown->stored;
+    const struct bytes key = bytes_of(original->key, original->key_size);
+    AUTO(stream_release) struct weir_stream *stream = call_describe(call, false);
+    if (stream == NULL || !is_named(call, original)) {
+        call_fail(call, FAULT_NOT_FOUND, "the record is gone: it may have expired");
+        return false;
+    }
+    if (shown->details == NULL && admin_stream_attributes(stream)->kafka != NULL) {
+        call_fail(call, FAULT_UNAVAILABLE,
+                  "the record's broker is too old to tell its key and headers: finish the upgrade");
+        return false;
+    }
+    const struct weir_shard *shard = &stream->shards[original->position.shard];
+    struct weir_record_details details =
+        shown->details != NULL ? *shown->details : (struct weir_record_details){.created_ms = -1};
+    if (record->key != NULL) {
+        details.key = record->key;
+        details.key_size = record->key_size;
+    } else {
+        record->key = key.size > 0 ? (const void *)key.data : "-"; /* only the details are stored */
+        record->key_size = max_u64(key.size, 1);
+        record->explicit_hash_key =
+            is_plain(shown) && shard_has_key(shard, key) ? NULL : shard->hash_first;
+    }
+    details.is_tombstone &= record->data == NULL;
+    if (record->data == NULL) {
+        record->data = original->data;
+        record->data_size = original->data_size;
+    }
+    put_record(putting, is_plain(shown) ? NULL : &details);
+    return false;
+}
+
+static void write_position(struct call *call, const struct weir_position *position)
+{
+    AUTO(stream_release) struct weir_stream *stream = NULL;
+    char sequence[WEIR_SEQUENCE_NUMBER_BYTES];
+    const double *partitions =
+        weir_stream_describe_cached(call->client, params_text(&call->params, "stream"), false,
+                                    PUT_MS, &stream, NULL) == WEIR_OK &&
+                position->shard < stream->shard_count
+            ? shard_partitions(call, stream)
+            : NULL;
+    weir_sequence_number(position, sequence);
+    json_number(&call->json, "shard", position->shard);
+    json_figure(&call->json, "partition",
+                partitions != NULL ? partitions[position->shard] : UNKNOWN);
+    json_string(&call->json, "sequence_number", sequence);
 }
 
 void handle_put(struct call *call)
 {
     struct user_session *session = call->session;
-    struct recent_put put = {.digest = digest_of(&call->params)};
-    struct weir_record record;
-    char sequence[WEIR_SEQUENCE_NUMBER_BYTES];
+    struct putting putting = {.call = call, .put.digest = digest_of(&call->params)};
     size_t at = 0;
-    if (!take_record(call, &record)) {
+    if (!take_record(call, &putting.record)) {
         return;
     }
     LOCKED(&session->puts.lock);
-    while (at < PUTS_REMEMBERED && session->puts.recent[at].digest != put.digest) {
+    while (at < PUTS_REMEMBERED && session->puts.recent[at].digest != putting.put.digest) {
         at++;
     }
     if (at < PUTS_REMEMBERED) {
-        put = session->puts.recent[at];
+        putting.put = session->puts.recent[at];
+    } else if (params_find(&call->params, "sequence") != NULL) {
+        read_named(call, on_original, &putting);
     } else {
-        put.is_stored = call_ok(call, put_record(call, &record, &put.position));
-        if (put.is_stored || call->fault == FAULT_UNCERTAIN) {
-            session->puts.recent[session->puts.next++ % PUTS_REMEMBERED] = put;
-        }
+        put_record(&putting, NULL);
     }
-    if (!put.is_stored) {
+    if (at == PUTS_REMEMBERED && (putting.put.is_stored || call->fault == FAULT_UNCERTAIN)) {
+        session->puts.recent[session->puts.next++ % PUTS_REMEMBERED] = putting.put;
+    }
+    if (putting.put.is_stored) {
+        write_position(call, &putting.put.position);
+    } else {
         call_fail(call, FAULT_UNCERTAIN, "an earlier attempt may have stored this record");
-        return;
     }
-    weir_sequence_number(&put.position, sequence);
-    json_number(&call->json, "shard", put.position.shard);
-    json_string(&call->json, "sequence_number", sequence);
 }

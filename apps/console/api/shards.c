@@ -127,7 +127,7 @@ static void write_load(const struct shard_traffic *traffic, const struct weir_sh
 }
 
 static void write_members(struct call *call, const struct weir_stream *stream,
-                          const struct weir_shard *shard)
+                          const struct weir_shard *shard, const double *partitions)
 {
     struct json *json = &call->json;
     struct weir_position first = {0};
@@ -136,6 +136,7 @@ static void write_members(struct call *call, const struct weir_stream *stream,
             ? first.shard_created_s * 1000
             : 0;
     json_number(json, "shard", shard->number);
+    json_figure(json, "partition", partitions[shard->number]);
     json_string(json, "state", shard->state);
     json_bool(json, "open", shard->takes_records);
     json_array_begin(json, "parents");
@@ -156,7 +157,8 @@ static void write_members(struct call *call, const struct weir_stream *stream,
 void handle_shards(struct call *call)
 {
     AUTO(stream_release) struct weir_stream *stream = call_describe(call, false);
-    if (stream == NULL) {
+    const double *partitions = stream == NULL ? NULL : shard_partitions(call, stream);
+    if (partitions == NULL) {
         return;
     }
     LOCKED(&call->session->shards.lock);
@@ -166,7 +168,7 @@ void handle_shards(struct call *call)
     for (uint32_t i = 0; i < stream->shard_count; i++) {
         if (shard_has_log(&stream->shards[i])) {
             json_object_begin(&call->json, NULL);
-            write_members(call, stream, &stream->shards[i]);
+            write_members(call, stream, &stream->shards[i], partitions);
             json_object_end(&call->json);
         }
     }
@@ -178,13 +180,14 @@ void handle_shard(struct call *call)
     AUTO(stream_release) struct weir_stream *stream = call_describe(call, true);
     struct json *json = &call->json;
     char next[WEIR_SEQUENCE_NUMBER_BYTES];
-    if (stream == NULL) {
+    const double *partitions = stream == NULL ? NULL : shard_partitions(call, stream);
+    if (partitions == NULL) {
         return;
     }
     const struct weir_shard *shard = &stream->shards[params_number(&call->params, "shard", 0)];
     LOCKED(&call->session->shards.lock);
     measure(call, stream, false);
-    write_members(call, stream, shard);
+    write_members(call, stream, shard, partitions);
     shard_sequence_number(shard, shard->commit, next);
     json_string(json, "id", shard->id);
     json_number(json, "epoch", shard->epoch);
@@ -302,7 +305,7 @@ static void add_shards(struct call *call, const struct weir_stream *stream,
     }
     for (uint32_t i = 0; i < stream->shard_count; i++) {
         uint64_t records = weir_stream_records_from(stream, i, 0);
-        if (!shard_has_log(&stream->shards[i]) || params_number(&call->params, "shard", i) != i) {
+        if (!shard_is_wanted(call, stream, i)) {
             continue;
         }
         timeline->is_inexact |= !shard_has_offsets(&stream->shards[i]);

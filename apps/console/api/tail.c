@@ -105,8 +105,7 @@ static void read_round(struct tail *tail, const struct weir_stream *stream)
         const struct weir_shard *shard = &stream->shards[i];
         struct range *mark = &tail->marks[i];
         if (shard_has_offsets(shard) && mark->next != shard->commit &&
-            record_scan_wants_shard(tail->scan, shard) && resolve(tail, mark) &&
-            mark->next < shard->commit) {
+            shard_is_wanted(call, stream, i) && resolve(tail, mark) && mark->next < shard->commit) {
             ranges[count] = *mark;
             ranges[count++].end = shard->commit;
         }

@@ -1,9 +1,11 @@
 #include "apps/console/records/newest.h"
 
 #include "base/array.h"
+#include "base/hex.h"
 #include "base/minmax.h"
 #include "base/text.h"
 #include "lib/gzip/gzip.h"
+#include "lib/record/details.h"
 #include "lib/record/search.h"
 
 enum { FIRST_WINDOW_MAX = 8, WINDOW_GROWTH = 3 };
@@ -37,6 +39,28 @@ static size_t copy_preview(uint8_t out[PREVIEW_BYTES], const void *text, size_t 
     return start.size;
 }
 
+static void fill_details(struct record_row *row, const struct shown_record *shown)
+{
+    static const struct weir_record_details none = {.partition = -1, .offset = -1};
+    const struct weir_record_details *details = shown->details != NULL ? shown->details : &none;
+    const struct bytes key = shown->is_key_decoded
+                                 ? bytes_of(shown->readable.key, shown->readable.key_size)
+                                 : details_key(details);
+    row->is_tombstone = details->is_tombstone;
+    row->partition = details->partition;
+    row->partition_offset = details->offset;
+    row->is_key_decoded = shown->is_key_decoded;
+    if (bytes_equal(key, bytes_of(shown->stored->key, shown->stored->key_size))) {
+        row->shown_key_size = 0;
+    } else if (utf8_is_valid(key)) {
+        row->shown_key_size = copy_preview(row->shown_key, key.data, key.size);
+    } else {
+        char text[PREVIEW_BYTES + 1] = "0x";
+        hex_write(key.data, min_u64(key.size, PREVIEW_BYTES / 2 - 1), text + 2);
+        row->shown_key_size = copy_preview(row->shown_key, text, strlen(text));
+    }
+}
+
 void record_row_fill(struct record_row *row, const struct shown_record *shown)
 {
     const struct weir_read_record *record = shown->stored, *readable = &shown->readable;
@@ -54,9 +78,7 @@ void record_row_fill(struct record_row *row, const struct shown_record *shown)
     row->decoded_size = shown->is_data_decoded
                             ? copy_preview(row->decoded, readable->data, readable->data_size)
                             : 0;
-    row->decoded_key_size = shown->is_key_decoded
-                                ? copy_preview(row->decoded_key, readable->key, readable->key_size)
-                                : 0;
+    fill_details(row, shown);
     row->record = *record;
     row->record.key = row->record.data = NULL;
     row->record.key_size = min_u64(record->key_size, ROW_KEY_BYTES);
@@ -81,8 +103,9 @@ void record_row_write_head(const struct record_row *row, struct json *json)
     json_number(json, "arrival_ms", record->position.arrival_ms);
     json_number(json, "size", record->data_size);
     json_bool(json, "gzip", row->is_gzip);
-    if (row->decoded_key_size > 0) {
-        json_text(json, "decoded_key", bytes_of(row->decoded_key, row->decoded_key_size));
+    if (row->shown_key_size > 0) {
+        json_text(json, row->is_key_decoded ? "decoded_key" : "key_preview",
+                  bytes_of(row->shown_key, row->shown_key_size));
     }
 }
 
@@ -90,6 +113,9 @@ void record_row_write(const struct record_row *row, struct json *json)
 {
     json_object_begin(json, NULL);
     record_row_write_head(row, json);
+    details_write_number(json, "partition", row->partition);
+    details_write_number(json, "partition_offset", row->partition_offset);
+    json_bool(json, "tombstone", row->is_tombstone);
     json_base64(json, "preview_base64", bytes_of(row->preview, row->preview_size));
     if (row->decoded_size > 0) {
         json_text(json, "decoded_preview", bytes_of(row->decoded, row->decoded_size));
@@ -241,7 +267,7 @@ size_t newest_read_stream(struct newest *newest, struct call *call,
     size_t count = 0, unknown = 0;
     for (uint32_t i = 0; ranges != NULL && i < stream->shard_count; i++) {
         const struct weir_shard *shard = &stream->shards[i];
-        if (!shard_has_log(shard) || params_number(&call->params, "shard", i) != i) {
+        if (!shard_is_wanted(call, stream, i)) {
             continue;
         }
         if (!shard_has_offsets(shard)) {

@@ -8,12 +8,15 @@ enum { PREVIEW_BYTES = 256, ROW_KEY_BYTES = 1024 };
 
 struct record_row {
     struct weir_read_record record; /* without its pointers */
-    bool is_gzip;
+    bool is_gzip, is_tombstone;
+    int64_t partition, partition_offset; /* negative: it has none */
     size_t preview_size;
     uint8_t key[ROW_KEY_BYTES], preview[PREVIEW_BYTES];
-    /* The beginnings of what a schema has decoded; a size of 0: nothing. */
-    size_t decoded_key_size, decoded_size;
-    uint8_t decoded_key[PREVIEW_BYTES], decoded[PREVIEW_BYTES];
+    /* The beginnings of the key as people read it, if that is not the partition key, and of the data
+     * that a schema has decoded; a size of 0: nothing. */
+    bool is_key_decoded;
+    size_t shown_key_size, decoded_size;
+    uint8_t shown_key[PREVIEW_BYTES], decoded[PREVIEW_BYTES];
     const struct record_fields *fields;
     struct field_value values[FIELDS_MAX];
 };
@@ -41,6 +44,6 @@ void newest_sort(struct newest *newest); /* oldest first */
  * of those that were not read by the call's deadline; the others are done. */
 size_t newest_read(struct newest *newest, struct call *call, const struct weir_stream *stream,
                    struct range *ranges, size_t count);
-/* The same for whole shards: all, or that of the parameter `shard`. */
+/* The same for whole shards: all, or those of the parameters `shard` and `partition`. */
 size_t newest_read_stream(struct newest *newest, struct call *call,
                           const struct weir_stream *stream);

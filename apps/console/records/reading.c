@@ -2,6 +2,8 @@
 
 #include "base/hash_key.h"
 #include "base/minmax.h"
+#include "client/admin/stream_details.h"
+#include "proto/route/kafka_chain.h"
 
 enum {
     LANES = 32,
@@ -17,6 +19,36 @@ enum {
 bool shard_has_log(const struct weir_shard *shard)
 {
     return strcmp(shard->state, "DELETED") != 0 && strcmp(shard->state, "WAITING") != 0;
+}
+
+bool shard_is_wanted(const struct call *call, const struct weir_stream *stream, uint32_t shard)
+{
+    const Weir__KafkaTopic *topic = admin_stream_attributes(stream)->kafka;
+    const struct param *partition = params_find(&call->params, "partition");
+    struct kafka_link link;
+    return shard_has_log(&stream->shards[shard]) &&
+           params_number(&call->params, "shard", shard) == shard &&
+           (partition == NULL ||
+            (topic != NULL && partition->number < topic->n_shards &&
+             kafka_link_of_shard(topic, (uint32_t)partition->number, shard, &link)));
+}
+
+const double *shard_partitions(struct call *call, const struct weir_stream *stream)
+{
+    const Weir__KafkaTopic *topic = admin_stream_attributes(stream)->kafka;
+    double *partitions = call_take(call, stream->shard_count, sizeof(*partitions));
+    for (uint32_t i = 0; partitions != NULL && i < stream->shard_count; i++) {
+        partitions[i] = UNKNOWN;
+    }
+    for (uint32_t p = 0; partitions != NULL && topic != NULL && p < topic->n_shards; p++) {
+        for (uint32_t i = kafka_link_count(topic, p); i-- > 0;) {
+            uint32_t shard = kafka_link_at(topic, p, i).shard;
+            if (shard < stream->shard_count) {
+                partitions[shard] = p;
+            }
+        }
+    }
+    return partitions;
 }
 
 bool shard_has_offsets(const struct weir_shard *shard)
@@ -265,7 +297,8 @@ void reading_run(struct reading *reading)
 
 void reading_visit_one(struct call *call, const struct weir_stream *stream,
                        const struct weir_read_record *at,
-                       bool (*on_record)(const struct shown_record *shown, void *call))
+                       bool (*on_record)(const struct shown_record *shown, void *context),
+                       void *context)
 {
     struct range range = {.shard = at->position.shard,
                           .next = at->position.offset,
@@ -277,7 +310,7 @@ void reading_visit_one(struct call *call, const struct weir_stream *stream,
                               .range_count = 1,
                               .deadline_ms = clock_steady_ms() + call_left_ms(call),
                               .on_record = on_record,
-                              .context = call};
+                              .context = context};
     reading_run(&reading);
     if (reading.records == 0 && range.is_done) {
         call_fail(call, FAULT_NOT_FOUND, "there is no such record: it may have expired");

@@ -39,10 +39,16 @@ void reading_run(struct reading *reading);
 /* Visits the record at, or just after, the position and sub_sequence of `at`; or fails the call. */
 void reading_visit_one(struct call *call, const struct weir_stream *stream,
                        const struct weir_read_record *at,
-                       bool (*on_record)(const struct shown_record *shown, void *call));
+                       bool (*on_record)(const struct shown_record *shown, void *context),
+                       void *context);
 
 /* False for a shard that has expired or has not begun. */
 bool shard_has_log(const struct weir_shard *shard);
+/* Whether it has a log, and fits the call's parameters `shard` and `partition`. */
+bool shard_is_wanted(const struct call *call, const struct weir_stream *stream, uint32_t shard);
+/* The partition of each shard, by its number; UNKNOWN for one that is in none. NULL: the call has
+ * failed. */
+const double *shard_partitions(struct call *call, const struct weir_stream *stream);
 /* Whether its leader has told log_start and commit. */
 bool shard_has_offsets(const struct weir_shard *shard);
 bool shard_has_key(const struct weir_shard *shard, struct bytes partition_key);

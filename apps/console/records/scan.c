@@ -3,14 +3,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { USER_SCANS_MAX = 32, SCANS_MAX = 4, CURSOR_ITEM_BYTES = 48 };
+#include "client/admin/kafka_groups.h"
+#include "client/admin/stream_details.h"
 
-/* A partition key excludes no shard: its records may have explicit hash keys. */
-bool record_scan_wants_shard(const struct record_scan *scan, const struct weir_shard *shard)
-{
-    return shard_has_log(shard) &&
-           params_number(&scan->reading.call->params, "shard", shard->number) == shard->number;
-}
+enum { USER_SCANS_MAX = 32, SCANS_MAX = 4, CURSOR_ITEM_BYTES = 48 };
 
 static struct range *add_range(struct reading *reading, uint32_t number)
 {
@@ -60,6 +56,29 @@ const char *record_scan_cursor(const struct record_scan *scan)
     return text == NULL ? "" : text;
 }
 
+/* Where the record at the parameter from_offset is, or else the end of the partition. Without that
+ * parameter, and if the call fails, it is before all records. */
+static struct weir_position locate_start(struct call *call, const struct weir_stream *stream)
+{
+    const Weir__KafkaTopic *topic = admin_stream_attributes(stream)->kafka;
+    uint64_t partition = params_number(&call->params, "partition", 0);
+    struct admin_locating ask = {.by = LOCATE_BY(ORDINAL),
+                                 .value = params_number(&call->params, "from_offset", 0)};
+    if (ask.value == 0) {
+        return ask.position;
+    }
+    if (topic == NULL || partition >= topic->n_shards ||
+        (topic->n_shards > 1 && params_find(&call->params, "partition") == NULL)) {
+        call_fail(call, FAULT_INVALID, "an offset needs a partition of a Kafka topic");
+    } else {
+        ask.shard = topic->shards[partition];
+        (void)call_ok(call, admin_locate(call->client, stream->name, &ask, 1, call_left_ms(call),
+                                         &call->error));
+    }
+    return ask.position;
+}
+
+/* A partition key excludes no shard: its records may have explicit hash keys. */
 static void plan_ranges(struct record_scan *scan, struct call *call)
 {
     const struct weir_stream *stream = scan->stream;
@@ -75,12 +94,17 @@ static void plan_ranges(struct record_scan *scan, struct call *call)
         call_fail(call, FAULT_INVALID, "the cursor is not that of a search in this stream");
         return;
     }
-    for (uint32_t i = 0; cursor.size == 0 && i < stream->shard_count; i++) {
+    const struct weir_position start = locate_start(call, stream);
+    for (uint32_t i = start.shard; cursor.size == 0 && i < stream->shard_count; i++) {
         bool is_empty =
             shard_has_offsets(&stream->shards[i]) && weir_stream_records_from(stream, i, 0) == 0;
-        if (!is_empty && record_scan_wants_shard(scan, &stream->shards[i])) {
+        if (!is_empty && shard_is_wanted(call, stream, i)) {
             (void)add_range(&scan->reading, i);
         }
+    }
+    for (size_t i = 0; i < scan->reading.range_count; i++) {
+        struct range *range = &scan->reading.ranges[i];
+        range->next = range->shard == start.shard && range->next == 0 ? start.offset : range->next;
     }
 }
 
@@ -123,28 +147,33 @@ void record_scan_release(struct record_scan *scan)
 
 bool record_scan_matches(struct record_scan *scan, const struct shown_record *shown)
 {
-    struct weir_read_record record = shown->readable;
+    const struct weir_read_record *record = &shown->readable;
+    uint64_t from_offset = params_number(&scan->reading.call->params, "from_offset", 0);
+    if (from_offset > 0 &&
+        (shown->details == NULL || shown->details->offset < (int64_t)from_offset)) {
+        return false; /* the search began at a time, or within an aggregate */
+    }
     if (shown->may_decode_later && !shown->is_data_decoded &&
         scan->filter.search.condition.path.size >
             0) { /* it might match, so the result would be short */
         call_fail(scan->reading.call, FAULT_UNAVAILABLE, "%s", shown->problem);
         return false;
     }
-    if (!bytes_equal(scan->filter.key, bytes_of(record.key, record.key_size))) {
-        record.key = shown->stored->key; /* a filter may name the key in either form */
-        record.key_size = shown->stored->key_size;
+    if (scan->filter.key.size > 0 && !shown_has_key(shown, scan->filter.key)) {
+        return false;
     }
-    enum status status = record_filter_test(&scan->filter, &record);
+    enum status status =
+        record_search_test(&scan->filter.search, bytes_of(record->data, record->data_size));
     if (status == STATUS_NOT_FOUND && shown->is_data_decoded &&
         scan->filter.search.condition.path.size == 0) {
-        record.data = shown->stored->data; /* and a pattern may match either form of the data */
-        record.data_size = shown->stored->data_size;
-        status = record_filter_test(&scan->filter, &record);
+        record = shown->stored; /* a pattern may match either form of the data */
+        status =
+            record_search_test(&scan->filter.search, bytes_of(record->data, record->data_size));
     }
     if (status == STATUS_LIMIT) {
         call_fail(scan->reading.call, FAULT_INVALID,
                   "the regular expression takes too long on a record of %zu bytes: simplify it",
-                  record.data_size);
+                  record->data_size);
     }
     return status == STATUS_OK;
 }

@@ -17,7 +17,6 @@ struct record_scan {
 bool record_scan_open(struct record_scan *scan, struct call *call);
 void record_scan_release(struct record_scan *scan);
 
-bool record_scan_wants_shard(const struct record_scan *scan, const struct weir_shard *shard);
 /* May fail the call. */
 bool record_scan_matches(struct record_scan *scan, const struct shown_record *shown);
 /* The value of `cursor` that continues it; "": all ranges are done. */

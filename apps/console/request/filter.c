@@ -34,11 +34,3 @@ bool record_filter_is_empty(const struct record_filter *filter)
 {
     return filter->key.size == 0 && record_search_is_empty(&filter->search);
 }
-
-enum status record_filter_test(struct record_filter *filter, const struct weir_read_record *record)
-{
-    return filter->key.size > 0 &&
-                   !bytes_equal(filter->key, bytes_of(record->key, record->key_size))
-               ? STATUS_NOT_FOUND
-               : record_search_test(&filter->search, bytes_of(record->data, record->data_size));
-}

@@ -1,7 +1,5 @@
-/* Which records a tail, a search or an export wants, and how it writes them as CSV. Pure. */
+/* Which records a tail, a search or an export wants. Pure. */
 #pragma once
-
-#include <weir/reader.h>
 
 #include "apps/console/request/routes.h"
 #include "lib/record/search.h"
@@ -18,7 +16,3 @@ NODISCARD enum status record_filter_open(struct record_filter *filter, const str
                                          struct arena *arena, struct error *error);
 void record_filter_release(struct record_filter *filter);
 bool record_filter_is_empty(const struct record_filter *filter);
-
-/* As record_search_test(). */
-NODISCARD enum status record_filter_test(struct record_filter *filter,
-                                         const struct weir_read_record *record);

@@ -16,6 +16,7 @@ struct counter {
 
 struct window {
     uint64_t since_ms, bytes, records, buckets[LOAD_BUCKETS];
+    bool has_kafka_records; /* their producers choose a partition, so no hash key divides them */
     struct counter counters[COUNTERS];
     uint8_t keys[COUNTERS][KEY_BYTES];
 };
@@ -81,11 +82,13 @@ static void sample(struct hot_shard *hot, const struct record *record, const str
 {
     struct window *w = hot->current;
     struct hash_key hash = hash_key_of_partition_key(record->key);
-    struct counter *counter = counter_of(w, hash.low, record->key);
     uint64_t bytes = (record->data.size + record->key.size) * every;
-    counter->weight += bytes;
-    counter->bytes += bytes;
-    counter->records += every;
+    if (record_has_key(record)) {
+        struct counter *counter = counter_of(w, hash.low, record->key);
+        counter->weight += bytes;
+        counter->bytes += bytes;
+        counter->records += every;
+    }
     w->bytes += bytes;
     w->records += every;
     w->buckets[load_bucket_of(hot->range, place != NULL ? *place : hash)] += bytes;
@@ -113,6 +116,7 @@ void hot_keys_note_kafka(struct hot_keys *all, struct kafka_coder *coder, uint64
     if (hot == NULL || kafka_records_open(coder, h, payload, &records) != STATUS_OK) {
         return;
     }
+    hot->current->has_kafka_records = true;
     const uint32_t every = records.count / LOAD_SAMPLES_MAX + 1;
     struct kafka_record stored;
     while (records.index < records.count && kafka_records_next(&records, &stored)) {
@@ -205,7 +209,8 @@ enum status hot_keys_read(struct hot_keys *all, uint64_t shard, struct hash_rang
     out->records = hot->previous->records + hot->current->records;
     out->sampled_ms = now_ms - hot->previous->since_ms;
     struct hash_key split;
-    if (load_find_split(reply->buckets, out->bytes, reply->key[0].bytes, range, &split)) {
+    if (!hot->previous->has_kafka_records && !hot->current->has_kafka_records &&
+        load_find_split(reply->buckets, out->bytes, reply->key[0].bytes, range, &split)) {
         hash_key_to_bytes(split, reply->split);
         out->split = (ProtobufCBinaryData){.data = reply->split, .len = HASH_KEY_BYTES};
     }

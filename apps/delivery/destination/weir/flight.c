@@ -4,9 +4,9 @@
 #include <sched.h>
 #include <stdio.h>
 
-#include "apps/delivery/destination/weir/whole.h"
 #include "base/clock.h"
 #include "client/producer/stall.h"
+#include "lib/kafka_batch/whole.h"
 
 enum {
     STALL_MS =

@@ -4,11 +4,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "apps/delivery/destination/weir/whole.h"
 #include "base/hex.h"
 #include "base/minmax.h"
 #include "client/admin/stream_history.h"
 #include "client/handle/handle.h"
+#include "client/producer/transcode.h"
+#include "lib/kafka_batch/whole.h"
 
 enum {
     PUT_TIMEOUT_MS = 30 * 60 * 1000,  /* a slow link needs minutes for PENDING_BYTES of each lane */

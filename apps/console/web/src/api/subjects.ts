@@ -1,5 +1,5 @@
 import { path, withQuery } from "@/lib/router";
-import type { Subject } from "./types";
+import type { Stream, Subject } from "./types";
 
 /** The page of a resource; without a name, the list of its kind. */
 export function pageOf(kind: Subject["kind"], name: string): string {
@@ -16,6 +16,8 @@ export function pageOf(kind: Subject["kind"], name: string): string {
     topic: path`/topics/${name}`,
   }[kind];
 }
+
+export const isKafkaTopic = ({ kafka }: Stream) => kafka === "on" || kafka === "compact";
 
 export const pageOfRecord = (stream: string, shard: number, sequence: string) =>
   withQuery(pageOf("stream", stream), { record: `${shard}.${sequence}` });

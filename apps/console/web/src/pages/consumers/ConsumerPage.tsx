@@ -23,9 +23,9 @@ function Owner({ lease: { owner, stuck } }: { lease: Lease }) {
   return <span title={text}>{stuck ? <Status tone="warning">{text}</Status> : text}</span>;
 }
 
-function FirstUnread({ lease: { stream, shard, next_sequence_number: next, lag_records } }: { lease: Lease }) {
+function FirstUnread({ lease: { stream, next_shard, next_sequence_number: next, lag_records } }: { lease: Lease }) {
   return stream && next && lag_records ? (
-    <Link className="button quiet" to={pageOfRecord(stream, shard, next)}>
+    <Link className="button quiet" to={pageOfRecord(stream, next_shard, next)}>
       First unread
     </Link>
   ) : null;

@@ -8,25 +8,30 @@ import { Field } from "@/ui/Field";
 import { TimeField } from "@/ui/Time";
 import type { Selection } from "./useRecords";
 
-const NAMES = ["match", "key", "where", "shard", "from", "to", "fields"] as const;
+const NUMBER = { inputMode: "numeric", pattern: "\\d+" } as const;
+const NAMES = ["match", "key", "where", "shard", "partition", "offset", "from", "to", "fields"] as const;
 type Filters = Record<(typeof NAMES)[number], string>;
 
 export const filtersOf = (address: URL) =>
   Object.fromEntries(NAMES.map((name) => [name, address.searchParams.get(name) ?? ""])) as Filters;
 
-export const needsSearch = ({ match, key, where, from, to }: Filters) => Boolean(match || key || where || from || to);
+export const needsSearch = ({ match, key, where, offset, from, to }: Filters) =>
+  Boolean(match || key || where || offset || from || to);
 
-export function selectionOf(stream: string, { shard, from, to, ...texts }: Filters, clock: Clock): Selection {
+export function selectionOf(stream: string, filters: Filters, clock: Clock): Selection {
+  const { shard, partition, offset, from, to, ...texts } = filters;
   return {
     stream,
     ...texts,
     shard: optionalNumber(shard.replace("shardId-", "")),
+    partition: optionalNumber(partition),
+    from_offset: optionalNumber(offset),
     from_ms: clock.parse(from),
     to_ms: clock.parse(to),
   };
 }
 
-export function FilterBar({ filters }: { filters: Filters }) {
+export function FilterBar({ filters, isTopic }: { filters: Filters; isTopic: boolean }) {
   const id = useId();
   const [edits, setEdits] = useState<Partial<Filters>>({});
   useShortcut("/", () => document.getElementById(id)?.querySelector("input")?.focus());
@@ -47,15 +52,19 @@ export function FilterBar({ filters }: { filters: Filters }) {
       <Field label="Data" placeholder="regular expression" {...bind("match")} />
       <Field label="JSON" placeholder="user.country = DE and total > 10" {...bind("where")} />
       <Field label="Columns" placeholder="user.id, total" {...bind("fields")} />
-      <Field label="Key" placeholder="any" {...bind("key")} />
-      <Field
-        label="Shard"
-        placeholder="all"
-        inputMode="numeric"
-        pattern="(shardId-)?\d+"
-        title="The number or ID of a shard"
-        {...bind("shard")}
-      />
+      <Field label="Key" placeholder="any" title="Text, or bytes such as 0x00ff" {...bind("key")} />
+      {isTopic && <Field label="Partition" placeholder="all" {...NUMBER} {...bind("partition")} />}
+      {isTopic && <Field label="From offset" placeholder="oldest" {...NUMBER} {...bind("offset")} />}
+      {(!isTopic || filters.shard) && (
+        <Field
+          label="Shard"
+          placeholder="all"
+          inputMode="numeric"
+          pattern="(shardId-)?\d+"
+          title="The number or ID of a shard"
+          {...bind("shard")}
+        />
+      )}
       <TimeField label="From" placeholder="oldest" {...bind("from")} />
       <TimeField label="Until" placeholder="now" {...bind("to")} />
       <Button type="submit" icon="search">

@@ -33,8 +33,9 @@ function useReading() {
   return [scrolled || pointing || focused, handlers] as const;
 }
 
-function Waiting({ selection: { stream, shard, key, match, where } }: { selection: Selection }) {
-  if (key || match || where || isKnown(shard)) return <Empty icon="search" title="Waiting for a record that matches" />;
+function Waiting({ selection: { stream, shard, partition, key, match, where } }: { selection: Selection }) {
+  if (key || match || where || isKnown(shard ?? partition))
+    return <Empty icon="search" title="Waiting for a record that matches" />;
   return (
     <Empty icon="streams" title="Waiting for the first record">
       <p>Records appear here as they arrive.</p>
@@ -44,7 +45,7 @@ function Waiting({ selection: { stream, shard, key, match, where } }: { selectio
   );
 }
 
-export function LiveRecords({ selection }: { selection: Selection }) {
+export function LiveRecords({ selection, isTopic }: { selection: Selection; isTopic: boolean }) {
   const { rows, skipped, unreadShards, error } = useTail(selection);
   const connected = useStore(connection) && !error;
   const [paused, setPaused] = useState(false);
@@ -82,7 +83,7 @@ export function LiveRecords({ selection }: { selection: Selection }) {
       )}
       {shown.current.length ? (
         <div {...handlers}>
-          <RecordTable records={shown.current} />
+          <RecordTable records={shown.current} isTopic={isTopic} />
         </div>
       ) : (
         <Waiting selection={selection} />

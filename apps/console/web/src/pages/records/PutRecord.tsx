@@ -1,7 +1,8 @@
 import { type ChangeEvent, useId } from "react";
 import { pageOfRecord } from "@/api/subjects";
+import type { RecordPart } from "@/api/types";
 import { decode, toBase64 } from "@/lib/bytes";
-import { bytes } from "@/lib/format";
+import { bytes, isKnown } from "@/lib/format";
 import { shell } from "@/lib/text";
 import { Action } from "@/ui/Action";
 import type { ButtonProps } from "@/ui/Button";
@@ -29,7 +30,25 @@ function commandFor(stream: string, { key, text, file }: Values): string {
   return (file ? "" : print) + shell`aws kinesis put-record --endpoint-url "$AWS_ENDPOINT_URL" ${options}`;
 }
 
-function Fields({ form: { values, bind } }: { form: Form<keyof Values> }) {
+interface Original {
+  record: RecordPart;
+  /** Of its data. */
+  url: string;
+  isTopic: boolean;
+}
+
+/** Whether it may have what only Kafka's producers can write, and no command can. */
+function isKafkas({ record: { details, partition_key, arrival_ms }, isTopic }: Original): boolean {
+  if (isTopic || !details) return isTopic;
+  return (
+    details.key !== partition_key ||
+    details.headers.length > 0 ||
+    details.tombstone ||
+    details.created_ms !== arrival_ms
+  );
+}
+
+function Fields({ form: { values, bind }, original }: { form: Form<keyof Values>; original?: Original }) {
   const id = useId();
   const onFileChange = async (event: ChangeEvent<HTMLInputElement>) => {
     const file = event.target.files?.[0];
@@ -40,11 +59,20 @@ function Fields({ form: { values, bind } }: { form: Form<keyof Values> }) {
   };
   return (
     <>
-      <Field label="Partition key" required hint="Records with the same key stay in order" {...bind("key")} />
+      {original && isKafkas(original) ? (
+        <p>It keeps its key, headers and create time. What a Kafka producer wrote also stays in its partition.</p>
+      ) : (
+        <Field label="Partition key" required hint="Records with the same key stay in order" {...bind("key")} />
+      )}
       {values.file ? (
         <p>{bytes(Number(values.size))} of data, byte for byte.</p>
       ) : (
-        <Field label="Data" rows={5} {...bind("text")} />
+        <Field
+          label="Data"
+          rows={5}
+          hint={original?.record.details?.tombstone ? "Without data, it stays a tombstone" : undefined}
+          {...bind("text")}
+        />
       )}
       <div className="field">
         <label htmlFor={id}>Or a file</label>
@@ -58,7 +86,7 @@ interface Props extends Pick<ButtonProps, "kind" | "icon"> {
   stream: string;
   label?: string;
   /** A record to fill the form with. */
-  original?: { key: string; url: string };
+  original?: Original;
 }
 
 export function PutRecord({ stream, label = "Put record", original, ...button }: Props) {
@@ -67,8 +95,9 @@ export function PutRecord({ stream, label = "Put record", original, ...button }:
     (async () => {
       const response = await fetch(original.url);
       if (!response.ok) throw new Error((await response.json()).message);
-      return valuesOf(original.key, new Uint8Array(await response.arrayBuffer()));
+      return valuesOf(original.record.partition_key, new Uint8Array(await response.arrayBuffer()));
     });
+  const from = original?.record;
   return (
     <Action
       {...button}
@@ -80,17 +109,20 @@ export function PutRecord({ stream, label = "Put record", original, ...button }:
       args={({ key, text, file, base64 }, id) => ({
         stream,
         id,
-        partition_key: key,
-        ...(file ? { data_base64: base64 } : { data: text }),
+        shard: from?.shard,
+        sequence: from?.sequence_number,
+        sub_sequence: from?.sub_sequence ?? undefined,
+        partition_key: key === from?.partition_key ? undefined : key,
+        ...(file ? { data_base64: base64 } : { data: from?.details?.tombstone && !text ? undefined : text }),
       })}
-      command={(values) => commandFor(stream, values)}
+      command={(values) => (original && isKafkas(original) ? "" : commandFor(stream, values))}
       check={({ size }) => (Number(size) > RECORD_BYTES_MAX ? "A record can have at most 10 MiB." : undefined)}
-      receipt={({ shard, sequence_number }) => ({
-        text: `Stored in shard ${shard}.`,
+      receipt={({ shard, partition, sequence_number }) => ({
+        text: isKnown(partition) ? `Stored in partition ${partition}.` : `Stored in shard ${shard}.`,
         to: pageOfRecord(stream, shard, sequence_number),
       })}
     >
-      {(form) => <Fields form={form} />}
+      {(form) => <Fields form={form} original={original} />}
     </Action>
   );
 }

@@ -24,9 +24,12 @@ function Data({ part: { data_base64, offset, total }, onSeek }: { part: DecodedP
   return <Payload data={data} offset={offset} size={total} onSeek={onSeek} />;
 }
 
+/** As the filter Key takes it. */
+const hexOf = (base64: string) => `0x${hex(fromBase64(base64)).replaceAll(" ", "")}`;
+
 /** A key, or a header's name or value. Only one of the arguments is set, or none for null. */
 function Bytes({ text, base64 }: { text?: string | null; base64?: string }) {
-  if (base64 !== undefined) return <code>{hex(fromBase64(base64))}</code>;
+  if (base64 !== undefined) return <code>{hexOf(base64)}</code>;
   return typeof text === "string" ? <code>{visible(text)}</code> : <span className="tag">null</span>;
 }
 
@@ -44,19 +47,24 @@ function Headers({ headers }: Pick<RecordDetails, "headers">) {
 }
 
 /** Facts that only repeat the partition key or the arrival are left out. */
-function detailFacts({ details, decoded_key, partition_key, arrival_ms }: RecordPart) {
+function detailFacts({ details, decoded_key, partition_key, arrival_ms }: RecordPart, isTopic: boolean) {
   if (!details) return {};
   const { key, key_base64, headers, created_ms, partition, offset, tombstone } = details;
   return {
     Key: decoded_key ? <Bytes text={decoded_key} /> : key !== partition_key && <Bytes text={key} base64={key_base64} />,
     Headers: headers.length > 0 && <Headers headers={headers} />,
     Created: created_ms !== null && created_ms !== arrival_ms && <Time ms={created_ms} to="exact" />,
-    Position: offset !== null && `Partition ${partition}, offset ${offset}`,
+    Position: isTopic && offset !== null && `Partition ${partition}, offset ${offset}`,
     Value: tombstone && "null (a tombstone)",
   };
 }
 
-function Head({ stream, record }: { stream: string; record: RecordPart }) {
+interface Props {
+  stream: string;
+  isTopic: boolean;
+}
+
+function Head({ stream, isTopic, record }: Props & { record: RecordPart }) {
   const { shard, sequence_number: sequence, sub_sequence, partition_key: key } = record;
   const url = urlOf("GET /streams/:stream/records/:shard/:sequence/download", {
     stream,
@@ -68,8 +76,8 @@ function Head({ stream, record }: { stream: string; record: RecordPart }) {
     <>
       <Facts
         facts={{
-          "Partition key": <code>{visible(key)}</code>,
-          ...detailFacts(record),
+          "Partition key": Boolean(key) && <code>{visible(key)}</code>,
+          ...detailFacts(record, isTopic),
           Arrived: <Time ms={record.arrival_ms} to="exact" />,
           Shard: <Link to={path`/streams/${stream}/shards?shard=${shard}`}>Shard {shard}</Link>,
           "Sequence number": <LongId id={sequence} what="sequence number" />,
@@ -82,16 +90,18 @@ function Head({ stream, record }: { stream: string; record: RecordPart }) {
           <Icon name="download" />
           Download
         </a>
-        <PutRecord stream={stream} label="Put again" original={{ key, url }} />
-        <Link className="button" to={withQuery(pageOf("stream", stream), { key })}>
-          All with this key
-        </Link>
+        <PutRecord stream={stream} label="Put again" original={{ record, url, isTopic }} />
+        {key && (
+          <Link className="button" to={withQuery(pageOf("stream", stream), { key })}>
+            All with this key
+          </Link>
+        )}
       </div>
     </>
   );
 }
 
-function Details({ stream, id }: { stream: string; id: string }) {
+function Details({ stream, isTopic, id }: Props & { id: string }) {
   const [offset, setOffset] = useState(0);
   const [shard = "", sequence = "", sub = ""] = id.split(".");
   const part = useApi(
@@ -106,7 +116,7 @@ function Details({ stream, id }: { stream: string; id: string }) {
           {record.sequence_number !== sequence && (
             <Notice tone="info">This is the first record after the sequence number in the link.</Notice>
           )}
-          <Head stream={stream} record={record} />
+          <Head stream={stream} isTopic={isTopic} record={record} />
           {record.truncated && (
             <Notice tone="warning">Unpacking stopped after {bytes(record.total)}. The download is complete.</Notice>
           )}
@@ -118,10 +128,10 @@ function Details({ stream, id }: { stream: string; id: string }) {
   );
 }
 
-export function RecordPanel({ stream, id, onClose }: { stream: string; id: string; onClose(): void }) {
+export function RecordPanel({ onClose, ...props }: Props & { id: string; onClose(): void }) {
   return (
     <Panel title="Record" onClose={onClose}>
-      <Details key={id} stream={stream} id={id} />
+      <Details key={props.id} {...props} />
     </Panel>
   );
 }

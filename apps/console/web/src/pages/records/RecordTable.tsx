@@ -17,7 +17,7 @@ const Preview = memo(({ record }: { record: RecordRow }) => {
     record.gzip && "gzip",
     record.decoded_preview && "decoded",
     text === null && "binary",
-    text === "" && "empty",
+    text === "" && (record.tombstone ? "tombstone" : "empty"),
   ].filter(Boolean);
   return (
     <>
@@ -27,9 +27,23 @@ const Preview = memo(({ record }: { record: RecordRow }) => {
   );
 });
 
-const COLUMNS: Column<RecordRow>[] = [
+const IN_STREAM: Column<RecordRow>[] = [
   { title: "Shard", width: 56, kind: "number", minor: true, cell: (record) => record.shard },
-  { title: "Key", width: 168, kind: "data", minor: true, cell: (record) => record.decoded_key ?? record.partition_key },
+];
+
+const IN_TOPIC: Column<RecordRow>[] = [
+  { title: "Partition", width: 80, kind: "number", minor: true, cell: (record) => String(record.partition ?? "") },
+  { title: "Offset", width: 104, kind: "number", minor: true, cell: (record) => String(record.partition_offset ?? "") },
+];
+
+const COLUMNS: Column<RecordRow>[] = [
+  {
+    title: "Key",
+    width: 168,
+    kind: "data",
+    minor: true,
+    cell: (record) => record.decoded_key ?? record.key_preview ?? record.partition_key,
+  },
   { title: "Size", width: 80, kind: "number", minor: true, cell: (record) => bytes(record.size) },
 ];
 
@@ -43,7 +57,7 @@ function dataColumns(first?: RecordRow): Column<RecordRow>[] {
   }));
 }
 
-export const RecordTable = memo(({ records }: { records: RecordRow[] }) => {
+export const RecordTable = memo(({ records, isTopic }: { records: RecordRow[]; isTopic: boolean }) => {
   const clock = useClock();
   const [selected] = useParam("record");
   const today = [records[0], records.at(-1)].every(
@@ -57,7 +71,7 @@ export const RecordTable = memo(({ records }: { records: RecordRow[] }) => {
   return (
     <Table
       label="Records"
-      columns={[time, ...COLUMNS, ...dataColumns(records[0])]}
+      columns={[time, ...(isTopic ? IN_TOPIC : IN_STREAM), ...COLUMNS, ...dataColumns(records[0])]}
       rows={records}
       id={recordId}
       selected={selected}

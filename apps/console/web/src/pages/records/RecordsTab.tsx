@@ -9,7 +9,7 @@ import { SearchResults } from "./SearchResults";
 import { Timeline } from "./Timeline";
 import "./records.css";
 
-export function RecordsTab({ stream }: { stream: string }) {
+export function RecordsTab({ stream, isTopic }: { stream: string; isTopic: boolean }) {
   const clock = useClock();
   const filters = filtersOf(useAddress());
   const [record, setRecord] = useParam("record");
@@ -19,12 +19,12 @@ export function RecordsTab({ stream }: { stream: string }) {
   const Records = needsSearch(filters) && !follow ? SearchResults : LiveRecords;
   return (
     <>
-      <FilterBar filters={filters} />
+      <FilterBar filters={filters} isTopic={isTopic} />
       <Card flush>
         <Timeline selection={selection} />
-        <Records key={key} selection={selection} />
+        <Records key={key} selection={selection} isTopic={isTopic} />
       </Card>
-      {record && <RecordPanel stream={stream} id={record} onClose={() => setRecord("")} />}
+      {record && <RecordPanel stream={stream} id={record} isTopic={isTopic} onClose={() => setRecord("")} />}
     </>
   );
 }

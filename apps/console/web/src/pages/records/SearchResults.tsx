@@ -18,7 +18,7 @@ const STATES = {
   error: <Status tone="problem">Incomplete</Status>,
 };
 
-export function SearchResults({ selection }: { selection: Selection }) {
+export function SearchResults({ selection, isTopic }: { selection: Selection; isTopic: boolean }) {
   const clock = useClock();
   const { search, stop, goOn, restart } = useSearch(selection);
   const { rows, found, end } = search;
@@ -43,7 +43,7 @@ export function SearchResults({ selection }: { selection: Selection }) {
               {end.cursor ? "Go on" : "Search again"}
             </Button>
           )}
-          <Link className="button quiet" to={here({ follow: true, from: null, to: null })}>
+          <Link className="button quiet" to={here({ follow: true, from: null, to: null, offset: null })}>
             Follow live
           </Link>
           <Export selection={selection} />
@@ -55,7 +55,7 @@ export function SearchResults({ selection }: { selection: Selection }) {
           Aggregated records are unpacked as consumers get them: parts whose key belongs to another shard are left out.
         </Notice>
       )}
-      {rows.length > 0 && <RecordTable records={rows} />}
+      {rows.length > 0 && <RecordTable records={rows} isTopic={isTopic} />}
       {!rows.length && end && !end.error && (
         <Empty icon="search" title={`No match in ${read}${since}.`}>
           {since && (

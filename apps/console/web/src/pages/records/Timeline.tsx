@@ -8,8 +8,8 @@ import { Time } from "@/ui/Time";
 import type { Selection } from "./useRecords";
 
 /** Records over time. Dragging across it sets the filters From and To. */
-export function Timeline({ selection: { stream, shard, from_ms, to_ms } }: { selection: Selection }) {
-  const { data, error } = useApi("GET /streams/:stream/timeline", { stream, shard, from_ms, to_ms }, SLOW);
+export function Timeline({ selection: { stream, shard, partition, from_ms, to_ms } }: { selection: Selection }) {
+  const { data, error } = useApi("GET /streams/:stream/timeline", { stream, shard, partition, from_ms, to_ms }, SLOW);
   const counts = data?.counts ?? [];
   const barAt = (x: number) => Math.min(Math.floor(x * counts.length), counts.length - 1);
   const startOf = (bar: number) => (data ? data.from_ms + bar * data.step_ms : 0);

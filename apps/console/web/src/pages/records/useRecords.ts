@@ -32,7 +32,7 @@ export interface Tail {
 
 /** Follows a stream until the returned function is called. Without a filter, it begins with the newest records. */
 function follow(selection: Selection, update: (change: (tail: Tail) => Tail) => void): () => void {
-  const { from_ms: _from, to_ms: _to, ...filter } = selection;
+  const { from_ms: _from, to_ms: _to, from_offset: _offset, ...filter } = selection;
   let stop: (() => void) | null = () => {};
 
   const onError = (error: ApiError | null) => {
@@ -44,9 +44,11 @@ function follow(selection: Selection, update: (change: (tail: Tail) => Tail) => 
   };
 
   const begin = async () => {
-    const { stream, shard, fields } = filter;
+    const { stream, shard, partition, fields } = filter;
     const filtered = filter.key || filter.match || filter.where;
-    const newest = filtered ? undefined : await call("GET /streams/:stream/records", { stream, shard, fields });
+    const newest = filtered
+      ? undefined
+      : await call("GET /streams/:stream/records", { stream, shard, partition, fields });
     if (!stop) return;
     if (newest?.error) return onError(newest.error);
     if (newest?.data.unread_shards && !newest.data.records.length) return onError(NO_RESPONSE);

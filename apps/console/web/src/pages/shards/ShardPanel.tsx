@@ -1,7 +1,7 @@
 import { pageOf } from "@/api/subjects";
 import type { Replica, Shard, ShardRow } from "@/api/types";
 import { useApi } from "@/api/useApi";
-import { count, mark } from "@/lib/format";
+import { count, isKnown, mark } from "@/lib/format";
 import { withQuery } from "@/lib/router";
 import { shell, visible } from "@/lib/text";
 import { Command, LongId } from "@/ui/Copy";
@@ -55,6 +55,7 @@ function ShardFacts({ shard }: { shard: Shard }) {
     <Facts
       facts={{
         ID: <code>{shard.id}</code>,
+        Partition: isKnown(shard.partition) && String(shard.partition),
         Created: <Time ms={shard.created_ms} />,
         Closed: !shard.open && <Time ms={shard.closed_ms} />,
         Parents: shard.parents.join(", ") || false,
@@ -97,7 +98,7 @@ export function ShardPanel({ stream, shard, shards, isTopic, onClose }: Props) {
             {writable && (
               <>
                 <h3>Hottest keys</h3>
-                <Loaded of={sample}>{(keys) => <HotKeys shard={data.shard} sample={keys} />}</Loaded>
+                <Loaded of={sample}>{(keys) => <HotKeys shard={data} sample={keys} />}</Loaded>
               </>
             )}
             <h3>Replicas</h3>

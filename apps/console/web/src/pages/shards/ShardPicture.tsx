@@ -1,6 +1,6 @@
 import { useEffect, useMemo, useRef } from "react";
 import type { ShardRow } from "@/api/types";
-import { byteRate, plural } from "@/lib/format";
+import { byteRate, isKnown, plural } from "@/lib/format";
 import { type Position, useBrush, useWidth } from "@/lib/hooks";
 import { here, navigate, useParam } from "@/lib/router";
 import { useStore } from "@/lib/store";
@@ -70,7 +70,8 @@ function describe(shard: ShardRow, measure: Measure): string {
   const facts = shard.open
     ? [measure.read(shard).label(), `${byteRate(shard.in_bytes_per_s)} in`, shard.leader]
     : ["closed"];
-  return [`Shard ${shard.shard}`, ...new Set(facts.filter(Boolean))].join(" · ");
+  const partition = isKnown(shard.partition) && `partition ${shard.partition}`;
+  return [`Shard ${shard.shard}`, ...new Set([partition, ...facts].filter(Boolean))].join(" · ");
 }
 
 export function ShardPicture({ shards, measure, marked, pin }: Props) {

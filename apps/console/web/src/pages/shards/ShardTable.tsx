@@ -28,12 +28,20 @@ function range(shard: ShardRow): string {
   return `${rangePercent(left, right - left)} – ${rangePercent(right, right - left)}`;
 }
 
-const COLUMNS: Column<ShardRow>[] = [
-  { title: "Shard", width: 76, sort: "shard", cell: (row) => row.shard },
-  { title: "State", width: 116, cell: (row) => <ShardState shard={row} /> },
-  { title: "Hash range", width: 160, sort: "hash_first", minor: true, cell: range },
-  { title: "Parents", width: 104, minor: true, cell: (row) => row.parents.join(", ") },
-  { title: "Leader", width: 104, minor: true, cell: (row) => row.leader },
+const RANGE: Column<ShardRow> = { title: "Hash range", width: 152, sort: "hash_first", minor: true, cell: range };
+const PARTITION: Column<ShardRow> = {
+  title: "Partition",
+  width: 104,
+  sort: "partition",
+  cell: (row) => String(row.partition ?? ""),
+};
+
+const columnsOf = (isTopic: boolean): Column<ShardRow>[] => [
+  { title: "Shard", width: 68, sort: "shard", cell: (row) => row.shard },
+  { title: "State", width: 112, cell: (row) => <ShardState shard={row} /> },
+  isTopic ? PARTITION : RANGE,
+  { title: "Parents", width: 80, minor: true, cell: (row) => row.parents.join(", ") },
+  { title: "Leader", width: 88, minor: true, cell: (row) => row.leader },
   {
     title: "Load",
     kind: "number",
@@ -48,20 +56,20 @@ const COLUMNS: Column<ShardRow>[] = [
   },
   {
     title: "In",
-    width: 104,
+    width: 96,
     kind: "number",
     sort: "in_bytes_per_s",
     cell: (row) => row.open && byteRate(row.in_bytes_per_s),
   },
   {
     title: "Records",
-    width: 88,
+    width: 84,
     kind: "number",
     sort: "in_records_per_s",
     cell: (row) => row.open && rate(row.in_records_per_s),
   },
-  { title: "Out", width: 104, kind: "number", sort: "out_bytes_per_s", cell: (row) => byteRate(row.out_bytes_per_s) },
-  { title: "Lag", width: 104, kind: "number", sort: "lag_ms", cell: (row) => duration(row.lag_ms) },
+  { title: "Out", width: 96, kind: "number", sort: "out_bytes_per_s", cell: (row) => byteRate(row.out_bytes_per_s) },
+  { title: "Lag", width: 80, kind: "number", sort: "lag_ms", cell: (row) => duration(row.lag_ms) },
 ];
 
 /** Compares the digits, which is exact and faster than parsing them. */
@@ -77,14 +85,14 @@ function sorted(shards: ShardRow[], order: string): ShardRow[] {
   return [...shards].sort((a, b) => Number(b.open) - Number(a.open) || sign * compare(a, b));
 }
 
-export function ShardTable({ shards, selected }: { shards: ShardRow[]; selected: string }) {
-  const [value, onChange] = useParam("sort", "hash_first");
+export function ShardTable({ shards, selected, isTopic }: { shards: ShardRow[]; selected: string; isTopic: boolean }) {
+  const [value, onChange] = useParam("sort", isTopic ? "partition" : "hash_first");
   const rows = useMemo(() => sorted(shards, value), [shards, value]);
   return (
     <Table
       dense
       label="Shards"
-      columns={COLUMNS}
+      columns={columnsOf(isTopic)}
       rows={rows}
       id={({ shard }) => String(shard)}
       to={({ shard }) => here({ shard })}

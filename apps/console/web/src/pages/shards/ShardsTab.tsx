@@ -1,4 +1,5 @@
 import { useMemo } from "react";
+import { isKafkaTopic } from "@/api/subjects";
 import type { ShardRow, Stream } from "@/api/types";
 import { ONCE, useApi } from "@/api/useApi";
 import { useDebounced } from "@/lib/hooks";
@@ -23,7 +24,7 @@ function useHotSpot(stream: string, shards: ShardRow[]): Pin | undefined {
   const top = busiest(open);
   const hot = top?.load && (heat(top.load) || top.load > Math.max(2 * mean, 0.02)) ? top : undefined;
   const { data } = useApi("GET /streams/:stream/hot-keys", hot ? { stream, shard: hot.shard } : null);
-  return hot && data && diagnose(hot.shard, data);
+  return hot && data && diagnose(hot, data);
 }
 
 function Shards({ stream, shards, isTopic }: { stream: string; shards: ShardRow[]; isTopic: boolean }) {
@@ -35,7 +36,7 @@ function Shards({ stream, shards, isTopic }: { stream: string; shards: ShardRow[
   const hotSpot = useHotSpot(stream, shards);
   const measure = useMemo(() => measureOf(by, shards), [by, shards]);
   const marked = useMemo(() => located?.shards ?? (selected ? [Number(selected)] : []), [located, selected]);
-  const others = isTopic ? " Kafka's clients choose a shard themselves." : "";
+  const others = isTopic ? " Kafka's clients choose a partition themselves." : "";
   const pin = located
     ? { hashKey: located.hash_key, text: `"${key}" goes to shard ${located.shards.at(-1)}.${others}` }
     : hotSpot;
@@ -69,6 +70,7 @@ function Shards({ stream, shards, isTopic }: { stream: string; shards: ShardRow[
         <ShardTable
           shards={located && !isTopic ? shards.filter(({ shard }) => marked.includes(shard)) : shards}
           selected={selected}
+          isTopic={isTopic}
         />
       </Card>
       {selected && (
@@ -78,10 +80,11 @@ function Shards({ stream, shards, isTopic }: { stream: string; shards: ShardRow[
   );
 }
 
-export function ShardsTab({ stream: { name, shard_count, kafka } }: { stream: Stream }) {
+export function ShardsTab({ stream }: { stream: Stream }) {
+  const { name, shard_count } = stream;
   const [by, setBy] = useParam("by", "load");
   const [key, setKey] = useParam("key");
-  const isTopic = kafka === "on" || kafka === "compact";
+  const isTopic = isKafkaTopic(stream);
   const shards = useApi(
     "GET /streams/:stream/shards",
     { stream: name },

@@ -1,5 +1,5 @@
 import type { Shard, ShardRow } from "@/api/types";
-import type { Maybe } from "@/lib/format";
+import { isKnown, type Maybe } from "@/lib/format";
 import { Action } from "@/ui/Action";
 import { Field } from "@/ui/Field";
 
@@ -15,7 +15,7 @@ export function Reshard({ stream, shards, isTopic }: { stream: string; shards: n
     >
       {({ bind }) => (
         <Field
-          label="Shards"
+          label={isTopic ? "Partitions" : "Shards"}
           type="number"
           min={isTopic ? (shards ?? 1) : 1}
           required
@@ -33,7 +33,12 @@ interface Props {
 }
 
 /** `at` is the hash key that halves the load, if it is known. */
-export function Split({ stream, shard: { shard }, at, onDone }: Props & { at: Maybe<string>; onDone(): void }) {
+export function Split({
+  stream,
+  shard: { shard, partition },
+  at,
+  onDone,
+}: Props & { at: Maybe<string>; onDone(): void }) {
   return (
     <Action
       label={at ? "Split by load" : "Split"}
@@ -46,6 +51,12 @@ export function Split({ stream, shard: { shard }, at, onDone }: Props & { at: Ma
       {({ bind }) => (
         <>
           <p>Closes the shard and opens two in its place. Its records stay readable.</p>
+          {isKnown(partition) && (
+            <p>
+              The first continues partition {partition}, and the second is a new one. Keys may then go to other
+              partitions, and a topic cannot merge again.
+            </p>
+          )}
           <Field
             label="First hash key of the second shard"
             placeholder="the middle of the range"

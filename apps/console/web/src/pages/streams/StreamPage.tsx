@@ -1,4 +1,4 @@
-import { pageOf } from "@/api/subjects";
+import { isKafkaTopic, pageOf } from "@/api/subjects";
 import type { Envelope, Stream } from "@/api/types";
 import { useApi } from "@/api/useApi";
 import { byteRate, bytes, isKnown, mark, plural } from "@/lib/format";
@@ -29,7 +29,7 @@ const TABS = {
 
 function Summary({ stream }: { stream: Envelope & Stream }) {
   const figures = [
-    isKnown(stream.shard_count) && plural(stream.shard_count, "shard"),
+    isKnown(stream.shard_count) && plural(stream.shard_count, isKafkaTopic(stream) ? "partition" : "shard"),
     isKnown(stream.records) && mark(stream.records_is_upper_bound) + plural(stream.records, "record"),
     isKnown(stream.bytes) && bytes(stream.bytes),
     isKnown(stream.in_bytes_per_s) && `${byteRate(stream.in_bytes_per_s)} in`,
@@ -56,7 +56,7 @@ function Tab({ stream, tab }: { stream: Stream; tab: string }) {
     case "settings":
       return <SettingsTab stream={stream} />;
     default:
-      return <RecordsTab stream={stream.name} />;
+      return <RecordsTab stream={stream.name} isTopic={isKafkaTopic(stream)} />;
   }
 }
 

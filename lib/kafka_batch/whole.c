@@ -1,4 +1,4 @@
-#include "apps/delivery/destination/weir/whole.h"
+#include "lib/kafka_batch/whole.h"
 
 #include "base/check.h"
 #include "lib/kafka_batch/kafka_batch.h"
@@ -36,7 +36,7 @@ void whole_transcode(struct bytes records, bool compresses, struct buf *out)
         if (builder.count == 0) {
             builder.time_ms = whole.time_ms < 0 ? 0 : (uint64_t)whole.time_ms;
         }
-        /* Without memory, the worker's next life begins at the checkpoint again. */
+        /* Without memory, a worker's next life begins at the checkpoint again. */
         CHECK(kafka_builder_add_record(&builder, &whole) == STATUS_OK);
     }
     if (compresses) {

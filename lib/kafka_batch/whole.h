@@ -4,11 +4,11 @@
 
 #include <weir/details.h>
 
-#include "client/producer/transcode.h"
+#include "base/bytes.h"
 
 /* Appends the data to put with the partition key `key`. NO_MEMORY. */
 NODISCARD enum status whole_wrap(const struct weir_record_details *details, struct bytes key,
                                  struct bytes data, struct buf *out);
 
-/* For a producer that gets only such data. */
-producer_transcode_fn whole_transcode;
+/* For producer_transcode(), of a producer that gets only such data. */
+void whole_transcode(struct bytes records, bool compresses, struct buf *out);
