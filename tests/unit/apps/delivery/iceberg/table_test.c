@@ -412,7 +412,8 @@ static int64_t upsert_twice(int from, bool deletes, struct iceberg_cache *cache)
         }
     }
     lake.snapshot.id = ++lake.snapshot.sequence_number;
-    const struct iceberg_upsert upsert = {&lake.metadata, &lake.snapshot, files, 2, cache, .may_rewrite = true, .io = &io};
+    const struct iceberg_upsert upsert = {&lake.metadata, &lake.snapshot,      files,    2,
+                                          cache,          .may_rewrite = true, .io = &io};
     assert_int_equal(iceberg_list_upsert(&lake.list, lake.writer, &upsert, &error), STATUS_OK);
     int64_t rows = 0;
     for (const struct iceberg_manifest *m = lake.list.manifests;
