@@ -204,6 +204,10 @@ def test_descriptions_have_no_tags_that_are_denied(scene):
         text = response(scene, denied, call)
         assert text.startswith("OK") and "hush" not in text, call
         assert call in rows or "hush" in response(scene, allowed, call), call
+    for more in [], ["sqs:ListQueueTags"]:
+        exporter = admin.user(policy(["sqs:GetQueueAttributes", *more], scene.queue.arn))
+        text = response(scene, exporter, rows[0])
+        assert text.startswith("OK") and ("hush" in text) == bool(more), text
     admin.kinesisanalytics.create_application(ApplicationName=scene.new_sql.name, ApplicationDescription='"[kept]"', Tags=pairs)
     assert "[kept]" in response(scene, denied, definitions[-1])
     for line in "delivery describe {firehose}", "delivery describe mapping.{mapping}", "sql describe {analytics}", "sql describe {new_sql}":
