@@ -263,7 +263,10 @@ def test_a_setup_file(start, env, tmp_path):
         assert first == ("targets:\n  lake:\n    folder: /srv/lake\nstreams:\n  orders:\n    shards: 1\n    retention: 365d\n"
                          "queues:\n  jobs: {}\nusers:\n  ann: {}\n")
         assert typed(f"weirctl plan {file} --prune") == "No changes.\n"
-        typed("weir queue create other; weir dev reset")
+        typed("weir queue create other; weir topic create news; weir topic subscribe news jobs --dead-letter other")
+        assert "dead-letter: other" in typed("weirctl export")  # only one of its brokers serves SNS
+        assert "delete queue other, which subscription jobs of topic news" in typed(f"! weirctl plan {file} --prune 2>&1")
+        typed("weir dev reset")
         assert typed("weirctl export") == first
     for settings, said in ("wait: 1, dely: 2", "weir.yaml:2: queue jobs: unknown key 'dely'"), ("retention: 1h", "! loses the messages beyond"):
         file.write_text(f"queues:\n  jobs: {{{settings}}}\n")

@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from harness import ACCOUNT, unique, wait_for
-from harness.clients import Caller
+from harness.clients import Caller, client
 
 pytestmark = pytest.mark.cluster(deliveries=1, analysts=1)
 DIFFERS, MISTAKE, DENIED = 7, 2, 6
@@ -220,7 +220,7 @@ def test_nothing_is_deleted_or_lost_without_being_told(files):
     files.run("stream", "create", other := unique("other"))
     before = files.export()
     fewer = text.replace(", '@old': ", "").replace("queues: ['@jobs']\n", "")
-    assert "1 more than the file" in files.apply(fewer).stdout
+    assert files.apply(fewer).stdout.endswith(f"deleted only by --prune:\n    stream {files.prefix}old\n")
     for lossy in (text.replace("retention: 7d", ""), text.replace("7d", "7d, retention-size: 1GiB"),
                   text.replace("retention: 7d", "kafka: true, kafka-settings: {cleanup.policy: compact}"),
                   text.replace("['@jobs']", "{'@jobs': {retention: 1h}, '@new': }")):
@@ -269,7 +269,9 @@ sql: {'@minutes': {file: minutes.sql}}
 deliveries: {'@raw': {stream: '@orders', target: '@lake'}}
 """
     wait_for("the key works", 30, lambda: team.cluster.run("weirctl", "stream", "list", env=team.env, check=False).returncode == 0)
-    team.apply(text, "--prune")
+    files.apply(f"queues: [not-{name}]\ntopics: {{not-{name}: {{subscriptions: [not-{name}]}}}}")
+    team.apply(text.replace("queues: {", "queues: {'@old': , "))
+    team.apply(text, "--prune")  # although it may not read what others have
     assert team.export() == files.export()
     team.plan(team.export().replace("@", team.prefix), code=0)
     assert "weir.yaml:2: stream theirs: it is outside the file's prefix" in team.plan("prefix: '@'\nstreams: [theirs]", code=MISTAKE).stderr
@@ -295,6 +297,8 @@ MISTAKES = [
     ("queues:\n  a: {content-deduplication: on}", "2: queue a: content-deduplication is only for a FIFO queue"),
     ("queues: [q]\ntopics:\n  a:\n    subscriptions:\n      q:\n        filter:\n          zip: [010]",
      "7: subscription q of topic a: filter: 010 has several readings"),
+    ("topics:\n  a:\n    subscriptions:\n      function:missing:live:",
+     "4: subscription function:missing:live of topic a: neither the file nor the cluster has the target 'missing'"),
     ("targets:\n  a:\n    http: https://127.0.0.1:9\n    secret: hunter2", "4: target a: secret: a secret does not belong in this file"),
     ("targets:\n  a:\n    postgres: postgresql://ann:hunter2@127.0.0.1:9/db", "3: target a: a password does not belong in this file"),
     ("targets:\n  a:\n    s3: https://127.0.0.1:9", "2: target a: it needs access-key and secret"),
@@ -334,6 +338,36 @@ def test_prune_keeps_what_is_needed_outside_the_file(files, tmp_path):
     assert files.export() == before
     assert list(files.changes("prefix: '@'\nstreams: ['@orders', '@sums']", "--prune")) == [("delete", "idle")]
     files.apply("prefix: '@'\nstreams:\ntargets:\nqueues:\ndeliveries:\nsql:", "--prune")
+
+
+def test_prune_keeps_what_other_teams_and_other_apis_need(files, cluster, tmp_path):
+    mine = "prefix: '@'\nstreams: ['@orders', '@copies']\nqueues: ['@jobs', '@failed', '@unsent', '@mapped']\n"
+    files.apply(mine + "targets: {'@hook': {function: 'http://127.0.0.1:9/f'}}")
+    other = unique("other")
+    files.apply(f"""targets: {{{other}: {{folder: {tmp_path}}}}}
+queues: {{{other}: {{dead-letter: '@failed', receives: 2}}}}
+topics: {{{other}: {{subscriptions: {{'@jobs': {{dead-letter: '@unsent'}}, 'stream:@copies': , 'function:@hook': }}}}}}
+deliveries: {{{other}: {{stream: '@orders', target: {other}}}}}""")
+    mapping = client(cluster, "lambda").create_event_source_mapping(
+        FunctionName=files.prefix + "hook", EventSourceArn=f"arn:aws:sqs:us-east-1:{ACCOUNT}:{files.prefix}mapped")["UUID"]
+    before = files.export()
+    said = files.run("apply", files.write("prefix: '@'\nstreams:\nqueues:\ntargets:\ntopics:\ndeliveries:"), "--prune", code=MISTAKE).stderr
+    said = re.sub(rf"delivery \S*{mapping}", "the mapping", said.replace(files.prefix, "").replace(other, "other"))
+    assert {line.split("would delete ")[1].split(" needs")[0] for line in said.splitlines()} == {
+        "stream orders, which delivery other", "queue failed, which queue other", "queue jobs, which subscription jobs of topic other",
+        "queue unsent, which subscription jobs of topic other", "stream copies, which subscription stream:copies of topic other",
+        "target hook, which subscription function:hook of topic other", "target hook, which the mapping", "queue mapped, which the mapping"}
+    assert files.export() == before
+
+
+def test_sql_with_tabs_and_other_line_ends(files):
+    text = "streams: ['@orders', '@sums']\nsql: {'@minutes': {file: minutes.sql}}"
+    files.write(code := MINUTES.replace("INSERT INTO ", "\tINSERT INTO\t"), "minutes.sql")
+    files.apply(text)
+    files.write(code.replace("\n", "\r\n"), "minutes.sql")
+    files.plan(text, code=0)
+    files.write(code.replace("SUM", "MAX"), "minutes.sql")
+    assert "\n        +     INSERT INTO    sums SELECT customer, MAX(total) FROM orders GROUP BY customer;\n" in files.plan(text).stdout
 
 
 def test_a_password_with_special_characters_is_not_shown(files):

@@ -85,12 +85,18 @@ static const char *shown_value(struct setup *setup, enum setup_shape shape, cons
 static void print_code_lines(const char *sign, const char *from, const char *end)
 {
     for (unsigned count = 0; from < end; count++) {
-        int length = (int)strcspn(from, "\r\n");
         if (count == CODE_LINES_SHOWN) {
             (void)printf("        %s ...\n", sign);
             return;
         }
-        (void)printf("        %s %.*s\n", sign, length, from);
+        (void)printf("        %s ", sign);
+        for (const char *at = from; strchr("\r\n", *at) == NULL;) {
+            int length = (int)strcspn(at, "\t\r\n"); /* a tab would be printed as \u0009 */
+            bool has_tab = at[length] == '\t';
+            (void)printf("%.*s%s", length, at, has_tab ? "    " : "");
+            at += length + has_tab;
+        }
+        (void)printf("\n");
         from += strcspn(from, "\n") + 1;
     }
 }
@@ -190,10 +196,11 @@ static bool has_secrets(const struct setup *setup)
 /* Leaves the JSON object open. */
 static void show_plan(struct setup *setup, const struct plan_summary *summary, struct json *json)
 {
-    size_t others = setup->prunes ? 0 : setup_count_others(setup);
+    const struct setup_others others =
+        setup->prunes ? (struct setup_others){0} : setup_others(setup);
     json_object_begin(json, NULL);
     json_string(json, "id", summary->id);
-    json_number(json, "not_in_file", others);
+    json_number(json, "not_in_file", others.count);
     json_array_begin(json, "changes");
     for (const struct setup_resource *r = setup->planned; r != NULL; r = r->next_planned) {
         show_resource(setup, r, json);
@@ -209,9 +216,14 @@ static void show_plan(struct setup *setup, const struct plan_summary *summary, s
                      summary->counts[ACTION_CREATE], summary->counts[ACTION_UPDATE],
                      summary->counts[ACTION_DELETE]);
     }
-    if (others > 0) {
-        (void)printf("The cluster has %zu more than the file, which only --prune deletes.\n",
-                     others);
+    if (others.count > 0) {
+        (void)printf("Not in the file, and deleted only by --prune:\n");
+    }
+    for (size_t i = 0; i < others.count && i < SETUP_OTHERS_NAMED; i++) {
+        (void)printf("    %s\n", setup_label(setup, others.first[i]));
+    }
+    if (others.count > SETUP_OTHERS_NAMED) {
+        (void)printf("    and %zu more\n", others.count - SETUP_OTHERS_NAMED);
     }
     if (has_secrets(setup)) {
         (void)printf("Stored secrets cannot be compared: --update-secrets sends them again.\n");

@@ -9,28 +9,42 @@
 static struct spec parsed_spec;
 static char option_text[SPEC_OPTION_TEXT_BYTES];
 
-static bool is_native_delivery(struct setup *setup, const struct weir_definition *row)
+/* NULL: `delivery create` has made it. */
+static const char *other_maker(const struct weir_definition *row)
 {
-    bool is_native =
-        spec_parse(bytes_of(row->body, row->body_size), &parsed_spec, &(struct error){0}) !=
-            STATUS_OK ||
-        (!parsed_spec.has_api && !parsed_spec.has_mapping && parsed_spec.until_ms == 0);
-    if (!is_native && setup->path == NULL &&
-        strncmp(row->name, setup->prefix, strlen(setup->prefix)) == 0) {
-        (void)fprintf(stderr, "%s: note: delivery %s is left out, because %s has made it\n",
-                      setup->program->name, row->name,
-                      parsed_spec.has_api       ? "the Firehose API"
-                      : parsed_spec.has_mapping ? "the Lambda API"
-                                                : "delivery repeat");
+    if (spec_parse(bytes_of(row->body, row->body_size), &parsed_spec, &(struct error){0}) !=
+        STATUS_OK) {
+        return NULL;
     }
-    return is_native;
+    return parsed_spec.has_api         ? "the Firehose API"
+           : parsed_spec.has_mapping   ? "the Lambda API"
+           : parsed_spec.until_ms != 0 ? "delivery repeat"
+                                       : NULL;
 }
 
+static bool is_exported_delivery(struct setup *setup, const struct weir_definition *row)
+{
+    const char *maker = other_maker(row);
+    if (maker != NULL && strncmp(row->name, setup->prefix, strlen(setup->prefix)) == 0) {
+        (void)fprintf(stderr, "%s: note: delivery %s is left out, because %s has made it\n",
+                      setup->program->name, row->name, maker);
+    }
+    return maker == NULL;
+}
+
+/* A plan lists those of other makers too, since --prune must leave them what they need. */
 static enum weir_status list_deliveries(struct setup *setup, const struct setup_resource *parent,
                                         struct weir_error *error)
 {
+    const struct setup_list *list = &setup->found[SETUP_DELIVERIES];
+    enum weir_status status =
+        setup_list_definitions(setup, SETUP_DELIVERIES, SPEC_KIND,
+                               setup->path == NULL ? is_exported_delivery : NULL, error);
     (void)parent;
-    return setup_list_definitions(setup, SETUP_DELIVERIES, SPEC_KIND, is_native_delivery, error);
+    for (size_t i = 0; i < list->count; i++) {
+        list->all[i]->is_kept = other_maker(list->all[i]->row) != NULL;
+    }
+    return status;
 }
 
 static void put_delivery(struct setup *setup, struct setup_resource *resource,
@@ -114,6 +128,11 @@ static void check_delivery(struct setup *setup, struct setup_resource *wanted)
     struct program program;
     struct error why;
     enum target_type type = TARGET_TYPES;
+    if (wanted->found != NULL && wanted->found->is_kept) {
+        setup_mistake(setup, wanted, NULL, "%s has made a delivery of this name",
+                      other_maker(wanted->found->row));
+        return;
+    }
     spec_init(&parsed_spec);
     give_initial_columns(setup, wanted, &step);
     if (!setup_parse_creation(setup, wanted, &step, &program)) {

@@ -64,15 +64,18 @@ static bool is_other(const struct setup *setup, const struct setup_resource *fou
            setup_find(wanted, found->parent, found->name) == NULL;
 }
 
-size_t setup_count_others(struct setup *setup)
+struct setup_others setup_others(struct setup *setup)
 {
-    size_t count = 0;
+    struct setup_others others = {0};
     for (enum setup_kind_id id = SETUP_NONE + 1; id < SETUP_KIND_END; id++) {
         for (size_t i = 0; i < setup->found[id].count; i++) {
-            count += is_other(setup, setup->found[id].all[i]);
+            const struct setup_resource *found = setup->found[id].all[i];
+            if (is_other(setup, found) && others.count++ < SETUP_OTHERS_NAMED) {
+                others.first[others.count - 1] = found;
+            }
         }
     }
-    return count;
+    return others;
 }
 
 static void add_planned(struct setup *setup, struct setup_resource *resource)
@@ -231,21 +234,27 @@ static void plan_kind(struct setup *setup, enum setup_kind_id id)
     }
 }
 
-/* A file with only `streams:` must not take the stream from a delivery, of which it says nothing. */
+/* A file with only `streams:` must not take the stream from a delivery, of which it says nothing. Nor
+ * must a team's file, if the delivery is another team's. */
 static void check_what_stays(struct setup *setup)
 {
-    static const enum setup_kind_id kinds[] = {SETUP_TARGETS, SETUP_QUEUES, SETUP_SQL,
-                                               SETUP_DELIVERIES};
+    static const enum setup_kind_id kinds[] = {SETUP_TARGETS, SETUP_ARCHIVE, SETUP_QUEUES,
+                                               SETUP_TOPICS,  SETUP_SQL,     SETUP_DELIVERIES};
     for (size_t k = 0; k < sizeof(kinds) / sizeof(kinds[0]); k++) {
+        const struct setup_kind *kind = setup_kinds[kinds[k]];
         const struct setup_list *list = setup_found(setup, kinds[k]);
-        for (size_t i = 0; !setup->wanted[kinds[k]].is_present && i < list->count; i++) {
+        setup_fail_unless_hidden(setup, kind->section, &list->error);
+        for (size_t i = 0; i < list->count && setup->failure == EXIT_CODE_OK; i++) {
             struct setup_resource *found = list->all[i];
-            if (setup_covers(setup, found) && setup->failure == EXIT_CODE_OK) {
+            if (is_other(setup, found) ||
+                setup_find(&setup->wanted[kinds[k]], "", found->name) != NULL) {
+                continue;
+            }
+            if (kind->require != NULL) {
+                kind->require(setup, found);
+            } else {
                 setup_show(setup, found);
                 check_references(setup, found);
-                if (setup_kinds[kinds[k]]->require != NULL) {
-                    setup_kinds[kinds[k]]->require(setup, found);
-                }
             }
         }
     }
@@ -267,7 +276,7 @@ int setup_plan(struct setup *setup)
         plan_kind(setup, id);
         code = setup->failure;
     }
-    if (code == EXIT_CODE_OK && setup->prunes && setup_count_others(setup) > 0) {
+    if (code == EXIT_CODE_OK && setup->prunes && setup_others(setup).count > 0) {
         check_what_stays(setup);
         code = setup->failure;
     }

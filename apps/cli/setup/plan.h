@@ -7,5 +7,12 @@
  * code; mistakes have been printed. */
 int setup_plan(struct setup *setup);
 
-/* How many resources --prune would delete. */
-size_t setup_count_others(struct setup *setup);
+enum { SETUP_OTHERS_NAMED = 5 };
+
+/* The resources that --prune would delete. */
+struct setup_others {
+    size_t count;
+    const struct setup_resource *first[SETUP_OTHERS_NAMED];
+};
+
+struct setup_others setup_others(struct setup *setup);

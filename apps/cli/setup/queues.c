@@ -136,6 +136,14 @@ static void require_queues_stream(struct setup *setup, struct setup_resource *qu
     }
 }
 
+/* By the listing, which shows the dead-letter queues of other teams too. */
+static void require_for_queue(struct setup *setup, struct setup_resource *found)
+{
+    const struct weir_queue_settings *row = found->row;
+    require_queues_stream(setup, found);
+    setup_require(setup, found, NULL, SETUP_QUEUES, row->dead_letter_queue);
+}
+
 static void check_queue_settings(struct setup *setup, struct setup_resource *wanted)
 {
     struct program program;
@@ -243,4 +251,4 @@ const struct setup_kind setup_queues = {
     .check_name = setup_check_name,
     .check = check_queue_settings,
     .change = change_queue,
-    .require = require_queues_stream};
+    .require = require_for_queue};

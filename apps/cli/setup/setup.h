@@ -138,7 +138,7 @@ struct setup_kind {
     void (*check)(struct setup *setup, struct setup_resource *wanted);
     /* Adds the steps for one that is new or has changes. NULL: setup_add_command(). */
     void (*change)(struct setup *setup, struct setup_resource *wanted);
-    /* Calls setup_require() for what one of the cluster's needs, if no key says so. */
+    /* Calls setup_require() for what one of the cluster's needs. NULL: show() makes the keys that say so. */
     void (*require)(struct setup *setup, struct setup_resource *found);
     /* Adds the steps that delete one. NULL: the command `remove`, or without that, it stays. */
     void (*drop)(struct setup *setup, struct setup_resource *found);
@@ -220,6 +220,9 @@ void setup_mistake(struct setup *setup, struct setup_resource *wanted, const cha
 /* Prints the error of a call that was about `resource`. */
 void setup_fail(struct setup *setup, const struct setup_resource *resource,
                 const struct weir_error *error);
+/* The same for a look beyond the file, unless the caller may not see `what`, or it does not exist. */
+void setup_fail_unless_hidden(struct setup *setup, const char *what,
+                              const struct weir_error *error);
 
 /* ---- plan.c ---- */
 

@@ -88,6 +88,19 @@ static const char *table_path(struct setup *setup, const char *path, const char 
                : setup_format(setup, "%.*s/%s", (int)(slash - path), path, file);
 }
 
+/* Git gives a file other line ends on Windows, and that is no change. `text` and `stored` may be NULL. */
+static const char *stored_if_same(const char *text, const char *stored)
+{
+    for (const char *a = text, *b = stored; a != NULL && b != NULL; a++, b++) {
+        a += a[0] == '\r' && a[1] == '\n';
+        b += b[0] == '\r' && b[1] == '\n';
+        if (*a != *b || *a == '\0') {
+            return *a == *b ? stored : text;
+        }
+    }
+    return text;
+}
+
 static void read_application_table(struct setup *setup, struct setup_resource *wanted,
                                    const char *file)
 {
@@ -96,7 +109,8 @@ static void read_application_table(struct setup *setup, struct setup_resource *w
                                      : setup_read_file(setup, wanted, "file",
                                                        table_path(setup, wanted->row, file));
     struct setup_entry *stored = setup_entry(wanted->found, "tables", file);
-    struct setup_entry *entry = setup_put_member(setup, wanted, "tables", file, text);
+    struct setup_entry *entry = setup_put_member(
+        setup, wanted, "tables", file, stored_if_same(text, stored == NULL ? NULL : stored->value));
     entry->reference = ""; /* the SQL reads it */
     if (text != NULL && stored != NULL &&
         strcmp(stored->value, table_digest(setup, strlen(text), crc32c(0, text, strlen(text)))) ==
@@ -167,7 +181,7 @@ static void check_code(struct setup *setup, struct setup_resource *wanted,
 static void check_application(struct setup *setup, struct setup_resource *wanted)
 {
     const char *file = setup_get(wanted, "file"), *tasks = setup_get(wanted, "tasks");
-    const struct setup_entry *code = setup_entry(wanted, "code", "");
+    struct setup_entry *code = setup_entry(wanted, "code", "");
     struct parallelism parallelism = {0};
     struct program program;
     if ((file == NULL) == (code == NULL)) {
@@ -193,7 +207,8 @@ static void check_application(struct setup *setup, struct setup_resource *wanted
     setup_put(setup, wanted, "tasks", tasks == NULL ? NULL : tasks_text(setup, parallelism),
               "auto");
     const char *stored = setup_get(wanted->found, "code");
-    if (code->value != NULL && stored != NULL && strcmp(stored, code->value) == 0) {
+    code->value = stored_if_same(code->value, stored);
+    if (stored != NULL && code->value == stored) {
         /* It may be valid only by the rules of an earlier release. */
         struct definition_body body = {0};
         if (setup->prunes && read_body(setup, wanted->found, &body)) {

@@ -10,7 +10,7 @@
 #include "lib/topics/endpoint.h"
 #include "lib/topics/filter.h"
 
-enum { TOPIC_DAYS_MAX = 365 };
+enum { TOPIC_DAYS_MAX = 365, DEAD_LETTERS_READ_MAX = 1000 };
 
 /* SNS's attributes. Those with a NULL `fallback` are no settings, or have keys of their own. To reset
  * any other, it gets the empty text. */
@@ -102,23 +102,36 @@ static const char *sns_arn(struct setup *setup, const struct setup_resource *fou
                               (const char *)found->row);
 }
 
-/* A member of the reply; NULL after a failure. */
-static const struct node *sns_read(struct setup *setup, const struct setup_resource *found,
-                                   const char *operation, const char *parameter, const char *member)
+/* A member of the reply; or NULL, and `error` says why. */
+static const struct node *sns_ask(struct setup *setup, const struct setup_resource *found,
+                                  const char *operation, const char *parameter, const char *member,
+                                  struct weir_error *error)
 {
     AUTO(free_pointer) char *output = NULL;
     const struct node *root = NULL;
-    struct weir_error error;
     const char *input = setup_format(setup, "{\"%s\":\"%s\"}", parameter, sns_arn(setup, found));
+    struct weir_error last; /* a call that succeeds may leave that of an earlier attempt */
     if (weir_topic_call(setup->program->client, operation, input, setup->program->timeout_ms,
-                        &output, &error) != WEIR_OK) {
-        setup_fail(setup, found, &error);
+                        &output, &last) != WEIR_OK) {
+        *error = last;
     } else if (node_parse(&setup->arena,
                           bytes_of_string(setup_text(setup, bytes_of_string(output))), 8, &root,
                           &(struct error){0}) != STATUS_OK) {
-        setup_fail(setup, found, &(struct weir_error){WEIR_INTERNAL, "cannot parse the response"});
+        *error = (struct weir_error){WEIR_INTERNAL, "cannot parse the response"};
     }
     return node_get(root, member);
+}
+
+/* The same, but it reports the failure. */
+static const struct node *sns_read(struct setup *setup, const struct setup_resource *found,
+                                   const char *operation, const char *parameter, const char *member)
+{
+    struct weir_error error = {0};
+    const struct node *value = sns_ask(setup, found, operation, parameter, member, &error);
+    if (error.status != WEIR_OK) {
+        setup_fail(setup, found, &error);
+    }
+    return value;
 }
 
 static const char *sns_text(struct setup *setup, const struct node *of, const char *name)
@@ -184,13 +197,14 @@ static void set_attribute(struct setup *setup, struct setup_resource *wanted, co
                  &input);
 }
 
-/* Calls `add` for each page. */
+/* Calls `add` for each page, with the number of subscriptions on the earlier ones. */
 static enum weir_status list_pages(struct setup *setup, struct weir_topic_request request,
                                    void (*add)(struct setup *setup, const char *topic,
-                                               const struct weir_topics *page),
+                                               const struct weir_topics *page, size_t earlier),
                                    struct weir_error *error)
 {
     struct weir_topics *page = NULL;
+    size_t earlier = 0;
     enum weir_status status;
     do {
         struct weir_topics *previous = page;
@@ -200,18 +214,83 @@ static enum weir_status list_pages(struct setup *setup, struct weir_topic_reques
                                   &page, error);
         weir_topics_free(previous);
         if (status == WEIR_OK) {
-            add(setup, request.name, page);
+            add(setup, request.name, page, earlier);
+            earlier += page->subscription_count;
         }
     } while (status == WEIR_OK && page->next_size > 0);
     weir_topics_free(page);
     return status;
 }
 
+/* ---- what subscriptions need ---- */
+
+/* As `topic subscribe` takes it. */
+static const char *short_endpoint(struct setup *setup, const char *endpoint)
+{
+    char name[ARN_BYTES];
+    enum arn_kind kind = arn_split(endpoint, name);
+    const char *prefix = kind == ARN_QUEUE      ? ""
+                         : kind == ARN_FUNCTION ? "function:"
+                         : kind == ARN_STREAM   ? "stream:"
+                         : kind == ARN_DELIVERY ? "delivery:"
+                                                : NULL;
+    return prefix != NULL && strcmp(arn_here(setup, kind, name), endpoint) == 0
+               ? setup_format(setup, "%s%s", prefix, name)
+               : endpoint;
+}
+
+static void require_endpoint(struct setup *setup, struct setup_resource *subscription)
+{
+    struct bytes rest = bytes_of_string(subscription->name);
+    const struct bytes first = bytes_split(&rest, ':');
+    if (strchr(subscription->name, ':') == NULL) {
+        setup_require(setup, subscription, NULL, SETUP_QUEUES, subscription->name);
+    } else if (bytes_are(first, "stream") || bytes_are(first, "function")) {
+        /* An alias or a version may follow a function's name. */
+        setup_require(setup, subscription, NULL,
+                      bytes_are(first, "stream") ? SETUP_STREAMS : SETUP_TARGETS,
+                      setup_text(setup, bytes_split(&rest, ':')));
+    }
+}
+
+/* A listing has no dead-letter queues. Each costs a call, and a topic can have millions. */
+static void require_for_page(struct setup *setup, const char *topic, const struct weir_topics *page,
+                             size_t earlier)
+{
+    for (size_t i = 0; i < page->subscription_count && setup->failure == EXIT_CODE_OK; i++) {
+        struct setup_resource one = {.kind = SETUP_SUBSCRIPTIONS,
+                                     .name = short_endpoint(setup, page->subscriptions[i].endpoint),
+                                     .parent = topic,
+                                     .row = page->subscriptions[i].id};
+        struct weir_error error = {0};
+        require_endpoint(setup, &one);
+        if (!setup->wanted[SETUP_QUEUES].is_present || earlier + i >= DEAD_LETTERS_READ_MAX) {
+            continue;
+        }
+        const struct node *all = sns_ask(setup, &one, "GetSubscriptionAttributes",
+                                         "SubscriptionArn", "Attributes", &error);
+        const char *dead = sns_inner(setup, all, "RedrivePolicy", "deadLetterTargetArn");
+        setup_fail_unless_hidden(setup, "subscriptions", &error);
+        if (dead != NULL) {
+            setup_require(setup, &one, NULL, SETUP_QUEUES, short_endpoint(setup, dead));
+        }
+    }
+}
+
+static void require_for_topic(struct setup *setup, struct setup_resource *found)
+{
+    struct weir_topic_request request = {.action = WEIR_TOPIC_SUBSCRIPTIONS, .name = found->name};
+    struct weir_error error = {0};
+    if (list_pages(setup, request, require_for_page, &error) != WEIR_OK) {
+        setup_fail_unless_hidden(setup, "subscriptions", &error);
+    }
+}
+
 /* ---- topics ---- */
 
-static void add_topics(struct setup *setup, const char *topic, const struct weir_topics *page)
+static void add_topics(struct setup *setup, [[maybe_unused]] const char *topic,
+                       const struct weir_topics *page, [[maybe_unused]] size_t earlier)
 {
-    (void)topic;
     for (size_t i = 0; i < page->count; i++) {
         (void)setup_add_found(setup, SETUP_TOPICS, page->topics[i].name, NULL);
     }
@@ -335,27 +414,13 @@ const struct setup_kind setup_topics = {
     .check_name = setup_check_name,
     .check = check_topic,
     .change = change_topic,
+    .require = require_for_topic,
     .drop = drop_topic};
 
 /* ---- subscriptions ---- */
 
-/* As `topic subscribe` takes it. */
-static const char *short_endpoint(struct setup *setup, const char *endpoint)
-{
-    char name[ARN_BYTES];
-    enum arn_kind kind = arn_split(endpoint, name);
-    const char *prefix = kind == ARN_QUEUE      ? ""
-                         : kind == ARN_FUNCTION ? "function:"
-                         : kind == ARN_STREAM   ? "stream:"
-                         : kind == ARN_DELIVERY ? "delivery:"
-                                                : NULL;
-    return prefix != NULL && strcmp(arn_here(setup, kind, name), endpoint) == 0
-               ? setup_format(setup, "%s%s", prefix, name)
-               : endpoint;
-}
-
 static void add_subscriptions(struct setup *setup, const char *topic,
-                              const struct weir_topics *page)
+                              const struct weir_topics *page, [[maybe_unused]] size_t earlier)
 {
     const struct setup_list *wanted = &setup->wanted[SETUP_SUBSCRIPTIONS];
     for (size_t i = 0; i < page->subscription_count; i++) {
@@ -472,11 +537,7 @@ static void check_subscription(struct setup *setup, struct setup_resource *wante
             "%s: note: %s keeps its password: for another, run topic unsubscribe, and apply again\n",
             setup->program->name, setup_label(setup, wanted));
     }
-    if (strchr(wanted->name, ':') == NULL) {
-        setup_require(setup, wanted, NULL, SETUP_QUEUES, wanted->name);
-    } else if (strncmp(wanted->name, "stream:", 7) == 0) {
-        setup_require(setup, wanted, NULL, SETUP_STREAMS, wanted->name + 7);
-    }
+    require_endpoint(setup, wanted);
 }
 
 static void change_subscription(struct setup *setup, struct setup_resource *wanted)
