@@ -11,10 +11,12 @@
 #include "base/trace.h"
 #include "controller/context/definitions.h"
 #include "controller/context/engine.h"
+#include "controller/context/lists.h"
 #include "controller/state/db/definition_tags.h"
 #include "controller/state/db/rejected.h"
 #include "controller/state/grant.h"
 #include "controller/state/keyring.h"
+#include "lib/access/lists.h"
 #include "lib/access/native.h"
 #include "lib/iam/rights/key_row.h"
 #include "proto/route/image.h"
@@ -320,6 +322,25 @@ bool rights_see_team(struct controller *c, const struct session_call *call, cons
     }
     const struct access_caller caller = rights_caller_of(c, call, source);
     return access_shows_team(&caller, name);
+}
+
+bool rights_list_all(struct controller *c, const struct session_call *call, enum access_rule rule)
+{
+    char source[NET_SOURCE_BYTES];
+    if (call->caller.role != RPC_ROLE_USER) {
+        return true;
+    }
+    const struct access_caller caller = rights_caller_of(c, call, source);
+    return access_lists_all(&caller, rule);
+}
+
+bool rights_list_one(struct controller *c, const struct session_call *call,
+                     struct access_resource resource)
+{
+    char source[NET_SOURCE_BYTES];
+    CHECK(call->caller.role == RPC_ROLE_USER);
+    const struct access_caller caller = rights_caller_of(c, call, source);
+    return access_lists_one(&caller, resource);
 }
 
 bool rights_see_usage(struct controller *c, const struct session_call *call, const char *team)

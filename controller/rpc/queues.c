@@ -2,6 +2,7 @@
 #include "controller/active/queues/queues.h"
 #include "base/cleanup.h"
 #include "controller/context/rights.h"
+#include "controller/context/lists.h"
 #include "controller/rpc/internal.h"
 #include "lib/iam/iam.h"
 #include "proto/schema/queue_keys.h"
@@ -41,6 +42,8 @@ static void list(struct controller *c, struct session_call *call, const Weir__Qu
     AUTO(arena_release) struct arena arena = {0};
     static char end[] = "";
     const bool may_list[] = {judge_queue_list(c, call, false), judge_queue_list(c, call, true)};
+    const bool lists_all[] = {rights_list_all(c, call, ACCESS_sqs_ListQueues),
+                              rights_list_all(c, call, ACCESS_kinesis_ListQueues)};
     Weir__QueueRow *rows[LIST_ROWS];
     Weir__QueueControlReply reply = WEIR__QUEUE_CONTROL_REPLY__INIT;
     reply.rows = rows;
@@ -53,7 +56,10 @@ static void list(struct controller *c, struct session_call *call, const Weir__Qu
             break;
         }
         reply.next = row->name;
-        if (may_list[row->kind == WEIR__QUEUE_ROW__KIND__STREAM] && row->topic == 0) {
+        bool is_over_stream = row->kind == WEIR__QUEUE_ROW__KIND__STREAM;
+        if (may_list[is_over_stream] && row->topic == 0 &&
+            (lists_all[is_over_stream] ||
+             rights_list_one(c, call, rights_queue(c, row->name, row)))) {
             abridge(row);
             rows[reply.n_rows++] = row;
         }

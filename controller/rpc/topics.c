@@ -5,6 +5,7 @@
 #include "base/url.h"
 #include "controller/active/keys/keys.h"
 #include "controller/active/queues/queues.h"
+#include "controller/context/lists.h"
 #include "controller/context/rights.h"
 
 enum { LIST_ROWS = 100, POSITION_BYTES = 16 };
@@ -157,8 +158,10 @@ static bool is_full(const struct view *v, const Weir__TopicControl *in)
            (count > 0 && v->arena.taken > TOPIC_PAGE_BYTES);
 }
 
-static void list_topics(struct view *v, const Weir__TopicControl *in)
+static void list_topics(struct view *v, const struct session_call *call,
+                        const Weir__TopicControl *in)
 {
+    bool lists_all = rights_list_all(v->c, call, ACCESS_sns_ListTopics), has_skipped = false;
     const char *after =
         in->after.len == 0
             ? ""
@@ -168,10 +171,14 @@ static void list_topics(struct view *v, const Weir__TopicControl *in)
         if (row == NULL || strncmp(row->name, in->name, strlen(in->name)) != 0) {
             return;
         }
-        if (is_full(v, in)) {
+        if (is_full(v, in) || (has_skipped && v->arena.taken > TOPIC_PAGE_BYTES)) {
             v->reply.next =
                 (ProtobufCBinaryData){.len = strlen(after), .data = (uint8_t *)(uintptr_t)after};
             return;
+        }
+        if (!lists_all && !rights_list_one(v->c, call, access_topic(row->name, row, NULL))) {
+            has_skipped = true;
+            continue;
         }
         row->n_tags = 0;
         row->settings->policy = nothing;
@@ -224,7 +231,7 @@ static bool lists_subscriptions(const Weir__TopicControl *in)
            in->action == WEIR__TOPIC_CONTROL__ACTION__EXPORT;
 }
 
-static void read_rows(struct view *v, const Weir__TopicControl *in)
+static void read_rows(struct view *v, const struct session_call *call, const Weir__TopicControl *in)
 {
     struct db *db = v->c->db;
     if (in->action == WEIR__TOPIC_CONTROL__ACTION__GET) {
@@ -233,7 +240,7 @@ static void read_rows(struct view *v, const Weir__TopicControl *in)
             add_stream(v, db_topic_stream_get(db, topic->places[i]->stream, &v->arena));
         }
     } else if (in->action == WEIR__TOPIC_CONTROL__ACTION__LIST) {
-        list_topics(v, in);
+        list_topics(v, call, in);
     } else if (in->action == WEIR__TOPIC_CONTROL__ACTION__GET_SUBSCRIPTION) {
         add_subscription(v, add_topic(v, in->topic, in->name),
                          in->subscription != NULL ? in->subscription->id : (ProtobufCBinaryData){0},
@@ -329,7 +336,7 @@ void handle_topic_control(struct controller *c, struct session_call *call, Weir_
     } else if (in->action >= WEIR__TOPIC_CONTROL__ACTION__GET && !imports) {
         struct view v;
         view_begin(&v, c);
-        read_rows(&v, in);
+        read_rows(&v, call, in);
         view_end(&v, call);
     } else if (!has_cluster_key(c, call) || sealing_refuses(c, call)) {
         return;

@@ -418,7 +418,10 @@ static enum access_verdict decide_need(const struct check *c)
         request.fact_count = 1;
     }
     if (c->need == access_rules[ACCESS_weir_DescribeCluster].needs ||
-        c->need == access_rules[ACCESS_weir_ListVisibleApplications].needs) {
+        c->need == access_rules[ACCESS_weir_ListVisibleApplications].needs ||
+        c->need == access_rules[ACCESS_sqs_ListQueues].needs ||
+        c->need == access_rules[ACCESS_kinesis_ListQueues].needs ||
+        c->need == access_rules[ACCESS_sns_ListTopics].needs) {
         return decide_status(c, &request);
     }
     if (r->kind == ARN_STREAM_QUEUE && r->queue != NULL) {

@@ -1,6 +1,7 @@
 /* Which streams, applications and tables a caller is shown: those on which it is allowed an action. */
 #include <string.h>
 
+#include "lib/access/lists.h"
 #include "lib/access/private.h"
 
 static bool reveals_stream(enum access_rule rule)
@@ -75,6 +76,22 @@ bool access_shows_team(const struct access_caller *caller, const char *name)
     return need_is_met(caller, &all, NULL, &access_cluster) ||
            access_probe(caller, ACCESS_weir_DescribeTeam,
                         &(struct access_resource){.kind = ARN_TEAM, .name = name});
+}
+
+bool access_lists_all(const struct access_caller *caller, enum access_rule rule)
+{
+    const struct need own = access_rules[rule].needs[0]; /* no other action meets a copy */
+    const struct access_resource all = {.kind = own.kind, .name = "*"};
+    return need_is_met(caller, &own, NULL, own.kind == ARN_CLUSTER ? &access_cluster : &all);
+}
+
+bool access_lists_one(const struct access_caller *caller, struct access_resource resource)
+{
+    return access_probe(caller,
+                        resource.kind == ARN_TOPIC   ? ACCESS_sns_GetTopicAttributes
+                        : resource.kind == ARN_QUEUE ? ACCESS_sqs_GetQueueAttributes
+                                                     : ACCESS_kinesis_DescribeQueue,
+                        &resource);
 }
 
 bool access_shows_label(const struct access_caller *caller, const char *label, const char *value,

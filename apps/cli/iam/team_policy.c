@@ -31,10 +31,9 @@ static const struct team_grant {
     {.actions = {"weir:DescribeTeam", "weir:ReadUsage"}, .arns = {"weir:*:*:team/@"}},
     /* These have no resource, or also need a permission on a stream. */
     {.actions = {"weir:DescribeStatus", "kinesis:ListStreams", "kinesis:DescribeLimits",
-                 "kinesis:CreateQueue", "kinesis:ListQueues", "sqs:ListQueues", "sns:ListTopics",
-                 "firehose:ListDeliveryStreams", "kinesisanalytics:ListApplications",
-                 "kinesisanalytics:DiscoverInputSchema", "lambda:ListEventSourceMappings",
-                 "cloudwatch:PutMetricData"}},
+                 "kinesis:CreateQueue", "firehose:ListDeliveryStreams",
+                 "kinesisanalytics:ListApplications", "kinesisanalytics:DiscoverInputSchema",
+                 "lambda:ListEventSourceMappings", "cloudwatch:PutMetricData"}},
     /* Health and weirctl know a mapping as the delivery "mapping.UUID". Of all deliveries, only
      * mappings have the condition's key. */
     {.actions = {"lambda:*EventSourceMapping", "lambda:*Tag*", "firehose:*"},

@@ -8,6 +8,7 @@
 #include "base/minmax.h"
 #include "broker/gateway/dev.h"
 #include "broker/gateway/kinesis/change.h"
+#include "lib/access/lists.h"
 #include "proto/schema/queue_settings.h"
 
 enum {
@@ -341,6 +342,8 @@ static const Weir__QueueRow *add_page(struct gateway_request *r, struct value *l
     const struct value *filters = value_get(r->input, "StreamFilter");
     uint64_t left = min_u64((uint64_t)value_int(r->input, "MaxResults", LISTED_MAX), LISTED_MAX);
     uint32_t from_stream = from.size > 4 ? get_u32(from.data) : 0, scanned = 0;
+    const struct access_caller caller = gateway_caller(r);
+    bool lists_all = access_lists_all(&caller, ACCESS_kinesis_ListQueues);
     for (uint32_t i = 0; i < route_stream_count(route); i++) {
         const struct route_stream *stream = route_stream_at(route, i);
         const Weir__QueueRow *row =
@@ -357,6 +360,9 @@ static const Weir__QueueRow *add_page(struct gateway_request *r, struct value *l
         for (row = passes(r, filters, stream) ? row : NULL;
              row != NULL && row->stream == stream->id;
              row = catalog_next(r->options->catalog, row)) {
+            if (!lists_all && !access_lists_one(&caller, gateway_queue(r, row->name, row))) {
+                continue;
+            }
             if (left-- == 0) {
                 return row;
             }

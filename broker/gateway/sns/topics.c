@@ -1,5 +1,6 @@
 /* Creating, describing, changing, listing and deleting topics. */
 #include "broker/gateway/sns/private.h"
+#include "lib/access/lists.h"
 
 /* ---- tags ---- */
 
@@ -95,8 +96,17 @@ void sns_list_topics(struct sns_request *q, const Weir__TopicRow *row)
         (void)sns_invalid(q, "NextToken");
         return;
     }
-    row = catalog_topic_seek(catalog, token);
-    for (uint32_t i = 0; row != NULL && i < SNS_PAGE; i++, row = catalog_topic_next(catalog, row)) {
+    const struct access_caller caller = gateway_caller(q->r);
+    bool lists_all = access_lists_all(&caller, ACCESS_sns_ListTopics);
+    uint32_t room = SNS_PAGE;
+    for (row = catalog_topic_seek(catalog, token); row != NULL;
+         row = catalog_topic_next(catalog, row)) {
+        if (!lists_all && !access_lists_one(&caller, gateway_topic(q->r, row->name, row))) {
+            continue;
+        }
+        if (room-- == 0) {
+            break;
+        }
         value_add_text(q->arena, value_add_struct(q->arena, list, NULL), "TopicArn",
                        gateway_arn(q->r, ARN_TOPIC, row->name));
     }

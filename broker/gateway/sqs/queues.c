@@ -1,5 +1,6 @@
 /* Creating, finding, listing, tagging, purging and deleting queues. */
 #include "broker/gateway/sqs/private.h"
+#include "lib/access/lists.h"
 
 enum { PAGE_QUEUES = 1000 };
 
@@ -90,12 +91,15 @@ static void list(struct sqs_request *q, bool only_sources)
     struct value *output = value_new(q->arena, VALUE_STRUCT),
                  *urls = value_new(q->arena, VALUE_LIST);
     int64_t room = value_int(q->input, "MaxResults", PAGE_QUEUES);
+    const struct access_caller caller = gateway_caller(q->r);
+    bool lists_all = only_sources || access_lists_all(&caller, ACCESS_sqs_ListQueues);
     struct bytes first = token.size > 0 ? token : prefix;
     const Weir__QueueRow *row =
         only_sources ? catalog_seek_source(catalog, q->name, first) : catalog_seek(catalog, first);
     for (; row != NULL && has_prefix(bytes_of_string(row->name), prefix);
          row = only_sources ? catalog_next_source(catalog, row) : catalog_next(catalog, row)) {
-        if (row->kind == WEIR__QUEUE_ROW__KIND__STREAM) {
+        if (row->kind == WEIR__QUEUE_ROW__KIND__STREAM ||
+            !(lists_all || access_lists_one(&caller, gateway_queue(q->r, row->name, row)))) {
             continue;
         }
         if (room-- == 0) {

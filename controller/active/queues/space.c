@@ -8,6 +8,7 @@
 #include "controller/active/cluster/cluster.h"
 #include "controller/active/duty.h"
 #include "controller/active/queues/queues.h"
+#include "controller/context/lists.h"
 #include "controller/context/rights.h"
 #include "lib/flow/tracker.h"
 
@@ -152,12 +153,10 @@ static void add_former_backlogs(struct page *page, const Weir__Space__Log *log)
     }
 }
 
-/* A team's people may list all queues and topics, but do not see what other teams store. */
+/* With weir:DescribeStatus alone, even who may list all queues and topics does not see what they store. */
 static bool may_list(struct page *page, const struct session_call *call, enum access_rule rule)
 {
-    return rights_see_team(page->c, call, "*") &&
-           rights_probe(page->c, call, rule,
-                        (struct access_resource){.kind = access_kind(rule), .name = "*"});
+    return rights_see_team(page->c, call, "*") && rights_list_all(page->c, call, rule);
 }
 
 static void add_logs(struct page *page, const struct session_call *call)
