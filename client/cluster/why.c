@@ -63,6 +63,15 @@ bool cluster_why_no_controller(const struct cluster *cluster, char out[ERROR_TEX
     if (cluster->trouble.status != STATUS_UNAVAILABLE || cluster->trouble.text[0] == '\0') {
         return false;
     }
+    if (strstr(cluster->trouble.text, "access keys cannot be checked") !=
+        NULL) { /* it has answered */
+        (void)snprintf(
+            out, ERROR_TEXT_BYTES,
+            "access keys cannot be checked at %s: the cluster is starting, or it is a standby, "
+            "whose users go to the primary",
+            addresses);
+        return true;
+    }
     (void)snprintf(out, ERROR_TEXT_BYTES,
                    "no controller answered at %s (%.70s): start them. Brokers serve Kinesis and "
                    "open producers, but consumers pause",
