@@ -1,8 +1,8 @@
 /* QUEUE_CONTROL: changes become commands, the rest is read from the rows. */
 #include "controller/active/queues/queues.h"
 #include "base/cleanup.h"
-#include "controller/context/rights.h"
 #include "controller/context/lists.h"
+#include "controller/context/rights.h"
 #include "controller/rpc/internal.h"
 #include "lib/iam/iam.h"
 #include "proto/schema/queue_keys.h"

@@ -165,7 +165,7 @@ def names_are_whole(page):
     cluster.run("weir", "queue", "work", name, "--retry-delay", "0", "--until-empty", "--", "false", check=False)
     page.resize(1366, 768)
     cut = "[...document.querySelectorAll('td')].some(cell => cell.textContent.includes(arguments[0]) && cell.scrollWidth > cell.clientWidth)"
-    for path, table, cells in (("/streams", "Streams", {"Name": name}), ("/queues", "Queues", {"Name": name, "Dead": "1"}),
+    for path, table, cells in (("/streams", "Streams", {"Name": name}), ("/queues", "Queues", {"Name": name, "Dead-letter queue": f"{name}-failed"}),
                                (f"/queues/{name}-failed", "Messages", {"Dead letter of": name})):
         page.go(path)
         page.see_row(table, cells)

@@ -7,6 +7,7 @@
 #include "base/stream_name.h"
 #include "client/admin/whole.h"
 #include "lib/archive/ready.h"
+#include "proto/schema/site_rules.h"
 
 static void write_cluster(struct call *call, const struct weir_archive *archive)
 {
@@ -71,8 +72,10 @@ static void write_standby(const Weir__ArchiveStatus *status, const Weir__SiteRep
     json_string(json, "release", report->release);
     json_figure(json, "seen_ms", report->time_ms != 0 ? (double)report->time_ms : UNKNOWN);
     const struct readiness readiness = standby_readiness(status, report);
+    bool follows = report->line != 0 && report->role != WEIR__SITE_REPORT__ROLE__PRIMARY &&
+                   !site_is_replaced(&(Weir__ClusterSettings){.site = status->site});
     json_figure(json, "behind_ms",
-                report->line != 0 && !readiness.lacks_upload ? (double)readiness.loss_ms : UNKNOWN);
+                follows && !readiness.lacks_upload ? (double)readiness.loss_ms : UNKNOWN);
     json_nonempty(json, "trouble", standby_trouble(status, report));
     if (report->drill != NULL && report->drill->took_ms != 0) {
         json_object_begin(json, "drill");

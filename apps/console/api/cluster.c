@@ -9,86 +9,64 @@ enum { PLACED_SHARDS_MAX = 1000, RECENT_STEPS = 5, EVENTS_MAX = 20000 };
 
 /* ---- health ---- */
 
-/* What a team's person may see. The console gathers its findings with its own permissions. */
-struct own_share {
-    const struct view *view;
-    const char *teams; /* as in struct flow_findings */
-};
-
-static bool is_in_share(const struct own_share *share, const struct judge_finding *finding)
+/* The problems or the warnings. Sets *first, unless it is set. */
+static void write_findings(const struct dated_findings *all, bool is_problem,
+                           const struct judge_finding **first, struct json *json)
 {
-    char team[JUDGE_NAME_BYTES + 2];
-    if (share == NULL || finding->name[0] == '\0') {
-        return true;
-    }
-    if (strncmp(finding->code, "team_", strlen("team_")) == 0) {
-        (void)snprintf(team, sizeof(team), " %s ", finding->name);
-        return strstr(share->teams, team) != NULL;
-    }
-    for (size_t i = 0; i < share->view->stream_count; i++) {
-        if (strcmp(share->view->streams[i].stream->name, finding->name) == 0) {
-            return true;
-        }
-    }
-    return strcmp(finding->kind, "stream") != 0;
-}
-
-/* The problems or the warnings, of `share` unless it is NULL. Sets *first, unless it is set. */
-static void write_findings(const struct judge *judge, const uint64_t *since_ms, bool is_problem,
-                           const struct own_share *share, const struct judge_finding **first,
-                           struct json *json)
-{
-    for (size_t i = 0; i < judge->count; i++) {
-        if (judge->finding[i].is_problem == is_problem && is_in_share(share, &judge->finding[i])) {
-            *first = *first == NULL ? &judge->finding[i] : *first;
+    for (size_t i = 0; i < all->judge.count; i++) {
+        const struct judge_finding *finding = &all->judge.finding[i];
+        if (finding->is_problem == is_problem) {
+            *first = *first == NULL ? finding : *first;
             json_object_begin(json, NULL);
-            finding_write(&judge->finding[i], json);
-            json_number(json, "since_ms", since_ms[i]);
+            finding_write(finding, json);
+            json_number(json, "since_ms", all->since_ms[i]);
             json_object_end(json);
         }
     }
 }
 
-void health_write(struct call *call, const struct view *view, const struct flow_findings *flows,
+void health_write(struct call *call, const struct view *view, const struct own_findings *own,
                   struct json *json)
 {
+    if (own == NULL) {
+        json->failed = true;
+        return;
+    }
     const struct collector *c = view->collector;
-    bool is_allowed = call->session->sees_cluster, is_known = is_allowed && c->is_status_current;
+    const struct dated_findings *cluster = own->sees_all ? &c->findings : &own->cluster;
+    const struct judge_finding *first = NULL;
+    bool is_known = call->session->sees_cluster && c->is_status_current;
     char summary[JUDGE_TEXT_BYTES] =
         "the cluster's health needs the permission weir:DescribeCluster";
     json_array_begin(json, "findings");
-    const struct judge_finding *first = NULL;
-    json->failed |= flows == NULL;
-    for (int pass = 0; is_allowed && flows != NULL && pass < 2; pass++) {
-        const struct own_share own = {view, flows->teams};
-        write_findings(&c->findings, c->since_ms, pass == 0,
-                       call->session->sees_all_teams ? NULL : &own, &first, json);
-        write_findings(&flows->judge, flows->since_ms, pass == 0, NULL, &first, json);
+    for (int pass = 0; pass < 2; pass++) {
+        write_findings(cluster, pass == 0, &first, json);
+        if (c->has_controller) {
+            write_findings(&own->flows, pass == 0, &first, json);
+        }
     }
     json_array_end(json);
     if (is_known) {
         health_all_clear(c->streams.count, summary);
         (void)snprintf(summary + strlen(summary), sizeof(summary) - strlen(summary), "%s",
-                       flows != NULL && flows->is_partial
-                           ? "; what your permissions hide was not checked"
-                           : "");
+                       own->is_partial ? "; what your permissions hide was not checked" : "");
     }
     json_string(json, "verdict",
                 first != NULL ? (first->is_problem ? "problem" : "warning")
                 : is_known    ? "healthy"
                               : "unknown");
     json_string(json, "summary", first != NULL ? first->what : summary);
-    json_bool_if(json, "takes_records", is_known && judge_knows_if_stopped(&c->findings),
-                 !judge_stops(&c->findings));
+    json_bool_if(json, "takes_records", is_known && judge_knows_if_stopped(&cluster->judge),
+                 !judge_stops(&cluster->judge));
     json_nonzero(json, "no_controller_since_ms", c->no_controller_since_ms);
 }
 
 void handle_health(struct call *call)
 {
     AUTO(view_close) struct view view = {0};
-    AUTO(free_pointer) struct flow_findings *flows = flow_findings_get(call);
+    AUTO(free_pointer) struct own_findings *own = own_findings_get(call);
     if (view_open(&view, call)) {
-        health_write(call, &view, flows, &call->json);
+        health_write(call, &view, own, &call->json);
     }
 }
 
@@ -152,8 +130,10 @@ static uint64_t away_since_ms(const struct collector *c, const struct tracked_br
     return broker->away_since_ms;
 }
 
-static void write_broker(const struct collector *c, size_t at, struct json *json)
+static void write_broker(struct call *call, size_t at)
 {
+    const struct collector *c = call->collector;
+    struct json *json = &call->json;
     static const struct tracked_broker untracked;
     const struct weir_cluster *cluster = c->processes.cluster;
     const struct weir_broker_status *broker = &cluster->brokers[at];
@@ -183,7 +163,9 @@ static void write_broker(const struct collector *c, size_t at, struct json *json
     tracked = tracked == NULL || answer == NULL ? &untracked : tracked;
     json_figure(json, "commit_p99_ms", series_mean(&tracked->commit_p99_ms, c->step, RECENT_STEPS));
     for (enum rate rate = 0; rate < RATES; rate++) {
-        json_figure(json, rate_names[rate], series_get(&tracked->rates[rate], c->step));
+        json_figure(json, rate_names[rate],
+                    call->session->sees_all_teams ? series_get(&tracked->rates[rate], c->step)
+                                                  : UNKNOWN);
     }
     json_object_end(json);
 }
@@ -197,9 +179,9 @@ static void write_moves(struct call *call, const struct view *view)
 {
     const struct weir_moves *moves = view->collector->moves;
     struct json *json = &call->json;
-    bool sees_all = view->stream_count >= view->collector->streams.count;
     json_bool(json, "rebalancing", moves != NULL && moves->rebalancing);
-    json_nonempty(json, "waits_for", moves != NULL && sees_all ? moves->waits_for : NULL);
+    json_nonempty(json, "waits_for",
+                  moves != NULL && view->sees_all_streams ? moves->waits_for : NULL);
     if (moves == NULL) {
         json_null(json, "moves");
         return;
@@ -262,7 +244,7 @@ void handle_cluster(struct call *call)
     json_array_end(json);
     json_array_begin(json, "brokers");
     for (size_t i = 0; i < cluster->broker_count; i++) {
-        write_broker(c, i, json);
+        write_broker(call, i);
     }
     json_array_end(json);
     write_moves(call, &view);

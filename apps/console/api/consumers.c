@@ -117,6 +117,14 @@ static void write_members(const struct view *view, const struct list_row *row, s
         }
     }
     json_array_end(json);
+    json_object_begin(json, "stream_lags_ms");
+    for (size_t i = 0; app != NULL && !isnan(row->figures[LAG_MS]) && i < app->lag_count; i++) {
+        const struct seen_stream *seen = view_stream(view, app->lags[i].stream);
+        if (seen != NULL) {
+            json_number(json, seen->stream->name, app->lags[i].ms);
+        }
+    }
+    json_object_end(json);
     spark_write(app == NULL ? NULL : &app->lag_records, view->collector->lag_step, json);
 }
 

@@ -1,73 +1,69 @@
-/* The findings about flows of data. Each session asks with its own key, so the controller decides what
- * the user sees. */
-#include <stdio.h>
-
+/* A session's findings. It runs the checks of weirctl health with its own key, so the cluster decides
+ * what the user sees, as it does for that command. */
 #include "apps/console/api/shared.h"
-#include "apps/status/flows.h"
 #include "apps/status/unseen.h"
-#include "client/admin/admin.h"
-#include "proto/schema/team.pb-c.h"
 
 enum { CHECK_EVERY_MS = 3000, CHECK_MS = 600, VALID_MS = 20000 };
 
-static void list_own_teams(struct call *call, struct arena *arena, struct flow_findings *fresh)
-{
-    Weir__Empty request = WEIR__EMPTY__INIT;
-    struct admin_read read = {RPC_TEAMS, &request.base, &weir__teams__descriptor, arena, NULL};
-    struct weir_error error;
-    if (admin_read(call->client, &read, CHECK_MS, &error) != WEIR_OK) {
-        memcpy(fresh->teams, call->session->rights.flows.teams, sizeof(fresh->teams));
-        return;
-    }
-    const Weir__Teams *own = read.reply;
-    fresh->teams[0] = ' ';
-    for (size_t i = 0; i < own->n_teams; i++) {
-        size_t used = strlen(fresh->teams);
-        (void)snprintf(fresh->teams + used, sizeof(fresh->teams) - used, "%s ",
-                       own->teams[i]->team->name);
-    }
-}
-
-/* With the lock. `fresh` is zeroed. False: what the session has still holds. */
-static bool refresh(struct call *call, struct flow_findings *fresh)
+/* `judge` is empty. After a failure, what the session has holds for a while. */
+static void check_own_flows(struct call *call, struct judge *judge, struct own_findings *own)
 {
     AUTO(arena_release) struct arena arena = {0};
-    const struct flow_findings *known = &call->session->rights.flows;
     const struct probe probe = {.client = call->client, .timeout_ms = CHECK_MS};
     Weir__Flows *flows = NULL;
-    enum weir_status status = flows_check(&probe, false, &fresh->judge, &arena, &flows);
-    if (status == WEIR_OK || status == WEIR_UNSUPPORTED) {
-        fresh->valid_until_ms = clock_steady_ms() + VALID_MS;
-        fresh->is_partial = unseen_has_any(flows);
-    } else if (clock_steady_ms() < known->valid_until_ms) {
-        return false;
-    } else {
-        judge_flows_unknown(&fresh->judge, weir_status_text(status));
+    enum weir_status status = call->collector->has_controller
+                                  ? flows_check(&probe, false, judge, &arena, &flows)
+                                  : WEIR_UNSUPPORTED;
+    if (status == WEIR_OK) {
+        own->valid_until_ms = clock_steady_ms() + VALID_MS;
+        own->is_partial = unseen_has_any(flows);
+    } else if (status != WEIR_UNSUPPORTED) {
+        if (clock_steady_ms() < own->valid_until_ms) {
+            return;
+        }
+        judge_flows_unknown(judge, weir_status_text(status));
     }
-    if (!call->session->sees_all_teams) {
-        list_own_teams(call, &arena, fresh);
-    }
-    for (size_t i = 0; i < fresh->judge.count; i++) {
-        size_t at = judge_find(&known->judge, &fresh->judge.finding[i]);
-        fresh->since_ms[i] = at < known->judge.count ? known->since_ms[at] : clock_unix_ms();
-    }
-    return true;
+    findings_take(&own->flows, judge, clock_unix_ms());
 }
 
-struct flow_findings *flow_findings_get(struct call *call)
+/* The collector sees all that a user does. So the check, which asks every process, is needed only if the
+ * collector has findings and something is hidden from the user. */
+static bool needs_own_check(struct call *call, struct own_findings *own)
+{
+    AUTO(view_close) struct view view = {0};
+    own->sees_all = view_open(&view, call) && view.sees_all_streams &&
+                    call->session->sees_all_teams && !own->is_partial;
+    return !own->sees_all && (view.collector == NULL || view.collector->findings.judge.count > 0);
+}
+
+static void check_own_cluster(struct call *call, struct health *health, struct own_findings *own)
+{
+    struct health_options options = call->collector->options;
+    struct weir_error error = {0};
+    options.client = call->client;
+    options.cert_file = NULL;
+    health->judge = (struct judge){0};
+    if (needs_own_check(call, own) && health_check(&options, health, &error) != WEIR_OK) {
+        judge_flows_unknown(&health->judge, error.text);
+    }
+    findings_take(&own->cluster, &health->judge, clock_unix_ms());
+    processes_release(&health->processes);
+}
+
+struct own_findings *own_findings_get(struct call *call)
 {
     struct user_session *session = call->session;
-    struct flow_findings *copy = calloc(1, sizeof(*copy));
-    if (copy == NULL || !call->collector->has_controller || !session->sees_cluster) {
+    AUTO(free_pointer) struct health *health = calloc(1, sizeof(*health));
+    struct own_findings *copy = health == NULL ? NULL : calloc(1, sizeof(*copy));
+    if (copy == NULL || !session->sees_cluster) {
         return copy;
     }
-    LOCKED(&session->rights.lock);
-    if (clock_steady_ms() >= session->rights.flows_ms + CHECK_EVERY_MS) {
-        session->rights.flows_ms = clock_steady_ms();
-        if (refresh(call, copy)) {
-            session->rights.flows = *copy;
-        }
+    LOCKED(&session->health.lock);
+    if (clock_steady_ms() >= session->health.due_ms) {
+        check_own_flows(call, &health->judge, &session->health.own);
+        check_own_cluster(call, health, &session->health.own);
+        session->health.due_ms = clock_steady_ms() + CHECK_EVERY_MS;
     }
-    *copy = session->rights.flows;
+    *copy = session->health.own;
     return copy;
 }

@@ -7,7 +7,7 @@ enum { MINUTE_MS = 60000 };
 double total_rate(const struct call *call, const struct view *view, enum rate rate, uint64_t step)
 {
     double all = series_get(&view->collector->rates[rate], step), sum = 0;
-    if (call->session->sees_cluster || isnan(all)) {
+    if (call->session->sees_all_teams || isnan(all)) {
         return all;
     }
     for (size_t i = 0; i < view->stream_count; i++) {
@@ -61,7 +61,7 @@ static void write_recent_totals(struct call *call, const struct view *view)
         }
     }
     for (size_t i = 0; i < view->stream_count; i++) {
-        if (view->streams[i].tracked != NULL) {
+        if (view->streams[i].fan_out != NULL) {
             raise_to(lag_ms, &view->streams[i].tracked->fan_out_lag_ms, first_step(c));
         }
     }

@@ -48,13 +48,13 @@ static void send_tick(struct live *live)
     AUTO(view_close) struct view view = {0};
     struct call *call = live->call;
     struct json event;
-    AUTO(free_pointer) struct flow_findings *flows = flow_findings_get(call);
+    AUTO(free_pointer) struct own_findings *own = own_findings_get(call);
     call_renew(call);
     if (!view_open(&view, call)) {
         return;
     }
     event_begin(&event, "tick");
-    health_write(call, &view, flows, &event);
+    health_write(call, &view, own, &event);
     features_write(call->collector, &event);
     view_close(&view);
     call_write_envelope(call, &event);

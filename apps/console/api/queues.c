@@ -106,7 +106,7 @@ static void take_metrics(struct listing *listing)
 {
     struct collector *c = listing->call->collector;
     LOCKED(&c->lock);
-    for (size_t i = 0; !judge_stops(&c->findings) && i < c->processes.count; i++) {
+    for (size_t i = 0; !judge_stops(&c->findings.judge) && i < c->processes.count; i++) {
         if (c->processes.answers[i].error.status == WEIR_OK) {
             take_samples(listing, c->processes.answers[i].text);
         }
@@ -157,21 +157,6 @@ static void request_the_rest(struct listing *listing)
     (void)sem_destroy(&listing->replies);
 }
 
-/* Dead letters that have moved to another queue are that queue's messages. It may not be on this page. */
-static void count_dead_letters(struct listing *listing)
-{
-    const struct queue_row *rows = listing->rows;
-    for (size_t i = 0; i < listing->count; i++) {
-        const char *name = rows[i].dead_letter_queue;
-        ARRAY_SEARCH(size_t, at, listing->count, strcmp(rows[at].name, name) < 0);
-        if (name[0] != '\0') {
-            bool is_listed = at < listing->count && strcmp(rows[at].name, name) == 0;
-            listing->rows[i].figures[DEAD] = is_listed ? rows[at].figures[VISIBLE] : UNKNOWN;
-            listing->rows[i].figures[ESTIMATE] += is_listed && rows[at].figures[ESTIMATE] > 0;
-        }
-    }
-}
-
 static void write_row(const struct queue_row *row, uint64_t now_ms, struct json *json)
 {
     static const char *const kinds[] = {[WEIR_QUEUE_STANDARD] = "standard",
@@ -189,7 +174,8 @@ static void write_row(const struct queue_row *row, uint64_t now_ms, struct json 
     json_bool(json, "counts_are_estimates", row->figures[ESTIMATE] > 0);
     json_figure(json, "in_flight", row->figures[IN_FLIGHT]);
     json_figure(json, "delayed", row->figures[DELAYED]);
-    json_figure(json, "dead", row->figures[DEAD]);
+    /* In a dead-letter queue they are its messages, and other queues may share it. */
+    json_figure(json, "dead", row->dead_letter_queue[0] == '\0' ? row->figures[DEAD] : UNKNOWN);
     json_figure(json, "oldest_ms", age_ms == 0 ? 0 : (double)now_ms - age_ms);
     json_object_end(json);
 }
@@ -204,7 +190,6 @@ void handle_queues(struct call *call)
     check_permissions(call, listing.rows, listing.count);
     take_metrics(&listing);
     request_the_rest(&listing);
-    count_dead_letters(&listing);
     json_array_begin(&call->json, "queues");
     for (size_t i = 0; i < listing.count; i++) {
         write_row(&listing.rows[i], call->as_of_ms, &call->json);

@@ -39,14 +39,14 @@ void spark_write(const struct series *series, uint64_t step, struct json *json);
 
 /* ---- parts of replies ---- */
 
-/* Of the flows that the user may see. The caller frees it; NULL: out of memory. Blocks. */
-struct flow_findings *flow_findings_get(struct call *call);
+/* The caller frees it; NULL: out of memory. Blocks. */
+struct own_findings *own_findings_get(struct call *call);
 /* The members of a Health. */
-void health_write(struct call *call, const struct view *view, const struct flow_findings *flows,
+void health_write(struct call *call, const struct view *view, const struct own_findings *own,
                   struct json *json);
 /* The caller holds the collector's lock. */
 void features_write(const struct collector *collector, struct json *json);
-/* Of the cluster, or of the user's streams if that is all the user may see. */
+/* Of the cluster with weir:DescribeCluster, otherwise of the user's streams. */
 double total_rate(const struct call *call, const struct view *view, enum rate rate, uint64_t step);
 /* Asks the brokers. */
 void limits_write(struct call *call, const struct weir_stream *stream);

@@ -200,6 +200,9 @@ static void on_filters(const struct weir_topics *page, void *context)
         struct filter *filter = NULL;
         struct error error;
         bool passes = true;
+        if (one->pending) {
+            continue;
+        }
         if (filter_compile(bytes_of_string(one->filter_policy),
                            one->filters_body ? FILTER_ON_BODY : FILTER_ON_ATTRIBUTES, &filter,
                            &error) != STATUS_OK ||

@@ -20,15 +20,15 @@ static bool sleep_until(struct collector *c, uint64_t steady_ms)
 
 /* ---- health ---- */
 
-static void take_findings(struct collector *c, const struct judge *judge)
+void findings_take(struct dated_findings *kept, const struct judge *judge, uint64_t now_ms)
 {
     uint64_t since_ms[JUDGE_FINDINGS_MAX] = {0};
     for (size_t i = 0; i < judge->count; i++) {
-        size_t at = judge_find(&c->findings, &judge->finding[i]);
-        since_ms[i] = at < c->findings.count ? c->since_ms[at] : c->as_of_ms;
+        size_t at = judge_find(&kept->judge, &judge->finding[i]);
+        since_ms[i] = at < kept->judge.count ? kept->since_ms[at] : now_ms;
     }
-    c->findings = *judge;
-    memcpy(c->since_ms, since_ms, sizeof(since_ms));
+    kept->judge = *judge;
+    memcpy(kept->since_ms, since_ms, sizeof(since_ms));
 }
 
 static void take_health(struct collector *c, struct health *health, uint64_t since)
@@ -57,7 +57,7 @@ static void take_health(struct collector *c, struct health *health, uint64_t sin
         is_degraded |= c->processes.answers[i].error.status != WEIR_OK;
     }
     c->is_degraded = is_degraded;
-    take_findings(c, &health->judge);
+    findings_take(&c->findings, &health->judge, c->as_of_ms);
     if (c->processes.cluster != NULL) {
         figures_take_metrics(c, since);
     }
@@ -126,7 +126,7 @@ static bool topics_lack_leader(const struct collector *c)
 static void count_unavailable_shards(struct collector *c)
 {
     bool has_trouble =
-        c->processes.cluster != NULL && (c->is_degraded || judge_stops(&c->findings));
+        c->processes.cluster != NULL && (c->is_degraded || judge_stops(&c->findings.judge));
     struct weir_stream_list *list = NULL;
     uint32_t all = 0;
     c->topics_lack_leader = has_trouble && c->has_topics && topics_lack_leader(c);

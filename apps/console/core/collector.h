@@ -71,6 +71,14 @@ struct tracked_broker {
     struct series rates[RATES], commit_p99_ms;
 };
 
+struct dated_findings {
+    struct judge judge;
+    uint64_t since_ms[JUDGE_FINDINGS_MAX]; /* Unix */
+};
+
+/* Replaces them. Those that remain keep their dates. */
+void findings_take(struct dated_findings *kept, const struct judge *judge, uint64_t now_ms);
+
 struct collector {
     struct health_options options;
     pthread_t thread;
@@ -92,8 +100,7 @@ struct collector {
     double copied[MOVES_SHOWN]; /* of the first moves: 0 to 1, or NAN */
     uint32_t unled_shards;      /* not collector_is_led(); without those of queues and topics */
     atomic_bool topics_lack_leader;
-    struct judge findings;
-    uint64_t since_ms[JUDGE_FINDINGS_MAX];
+    struct dated_findings findings;
 
     /* The newest step of the rates, with the Unix time of its end; and that of the lags. */
     uint64_t step, step_ms, lag_step;

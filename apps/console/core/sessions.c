@@ -82,6 +82,7 @@ enum weir_status user_session_open(const struct weir_options *connection,
     token_make(session->csrf);
     list_init(&session->lives);
     (void)pthread_mutex_init(&session->rights.lock, NULL);
+    (void)pthread_mutex_init(&session->health.lock, NULL);
     (void)pthread_mutex_init(&session->shards.lock, NULL);
     (void)pthread_mutex_init(&session->puts.lock, NULL);
     enum weir_status status = open_client(connection, &as, &session->client, error);
@@ -119,6 +120,7 @@ void user_session_free(struct user_session *session)
     weir_traffic_free(session->shards.previous);
     free(session->shards.rates);
     (void)pthread_mutex_destroy(&session->rights.lock);
+    (void)pthread_mutex_destroy(&session->health.lock);
     (void)pthread_mutex_destroy(&session->shards.lock);
     (void)pthread_mutex_destroy(&session->puts.lock);
     explicit_bzero(session, sizeof(*session));

@@ -5,10 +5,8 @@
 
 #include <weir/weir.h>
 
-#include "apps/console/core/lock.h"
+#include "apps/console/core/collector.h"
 #include "apps/console/request/guard.h"
-#include "apps/status/finding.h"
-#include "apps/status/meter.h"
 
 enum {
     SESSIONS_MAX = 64,
@@ -29,12 +27,12 @@ struct shard_rates {
     double in_bytes, in_records, out_bytes, iterator_age_ms;
 };
 
-struct flow_findings {
-    struct judge judge;
-    uint64_t since_ms[JUDGE_FINDINGS_MAX]; /* Unix */
-    bool is_partial;                       /* the user may not see all flows */
-    uint64_t valid_until_ms;               /* steady */
-    char teams[1024]; /* that the user sees, unless that is all of them: " shop search " */
+/* What the cluster has told a session's own handle. */
+struct own_findings {
+    struct dated_findings flows, cluster; /* the latter is empty if `sees_all` */
+    bool sees_all;   /* nothing is hidden from the user, so the collector's findings apply */
+    bool is_partial; /* the user may not see all flows */
+    uint64_t valid_until_ms; /* steady */
 };
 
 enum quota { QUOTA_SCANS, QUOTA_QUERIES, QUOTA_COMMANDS, QUOTAS };
@@ -61,9 +59,12 @@ struct user_session {
         struct weir_sizes *apps; /* names the applications that the user can see */
         uint64_t *groups;        /* the same for Kafka's, by group_key() */
         size_t group_count;
-        uint64_t flows_ms;
-        struct flow_findings flows;
     } rights;
+    struct {
+        pthread_mutex_t lock;
+        uint64_t due_ms; /* steady */
+        struct own_findings own;
+    } health;
     struct shard_traffic { /* of the stream that was viewed last */
         pthread_mutex_t lock;
         uint32_t stream, count;

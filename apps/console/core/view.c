@@ -114,9 +114,11 @@ static bool *find_shown_consumers(struct call *call, const struct weir_stream_li
 
 static void add_streams(struct view *view, const bool *shows_consumers)
 {
+    size_t unseen = view->collector->streams.count;
     for (size_t i = 0; i < view->list->count; i++) {
         const struct weir_stream *stream = &view->list->streams[i];
         const struct tracked_stream *tracked = tracked_find(&view->collector->streams, stream->id);
+        unseen -= tracked != NULL;
         if (!stream_is_internal(stream->name)) {
             struct seen_stream *seen = &view->streams[view->stream_count++];
             *seen = (struct seen_stream){.stream = stream, .tracked = tracked, .lag_ms = UNKNOWN};
@@ -126,6 +128,7 @@ static void add_streams(struct view *view, const bool *shows_consumers)
             add_fan_out(view->collector, seen);
         }
     }
+    view->sees_all_streams = unseen == 0;
     array_sort(view->streams, view->stream_count, sizeof(*view->streams), by_id);
 }
 

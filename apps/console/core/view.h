@@ -23,7 +23,7 @@ struct view {
     struct seen_stream *streams; /* by id */
     const struct tracked_app **apps;
     size_t stream_count, app_count;
-    bool sees_all_apps;
+    bool sees_all_streams, sees_all_apps;
 };
 
 /* False: the call has failed. */

@@ -71,6 +71,19 @@ const IAM_NEEDS: Partial<Record<Route, string>> = {
   "DELETE /identities/:who": "Delete*",
 };
 
+/** The lists that the cluster cuts to what the user may see, and the action that shows all. */
+export const SHOWS_ALL: Partial<Record<Route, string>> = {
+  "GET /overview": "kinesis:DescribeStream",
+  "GET /streams": "kinesis:DescribeStream",
+  "GET /queues": "sqs:ListQueues",
+  "GET /topics": "sns:ListTopics",
+  "GET /apps": "weir:DescribeApplication",
+  "GET /deliveries": "firehose:DescribeDeliveryStream",
+  "GET /targets": "weir:DescribeTarget",
+  "GET /sql/apps": "kinesisanalytics:DescribeApplication",
+  "GET /events": "weir:ListEvents",
+};
+
 export function iamPermission(action: string, who: string): string {
   const { name, kind } = identityOf(who);
   return (
@@ -103,9 +116,8 @@ export function permissionFor(route: Route, args: object): string {
   return needs.endsWith("/") ? "" : needs;
 }
 
-/** Why the user cannot make a change that needs this permission, if that is known. */
-export function useObstacle(permission: string): string | undefined {
-  const readOnly = useStore(session)?.read_only;
+/** Whether the user is known to lack this permission. */
+export function useDenied(permission: string): boolean {
   const [denied, setDenied] = useState<string>();
   useEffect(() => {
     const [action, resource] = permission.split(/ (.*)/s);
@@ -113,9 +125,16 @@ export function useObstacle(permission: string): string | undefined {
     waiting.push({ check: { action, resource }, onReply: (isDenied) => isDenied && setDenied(permission) });
     queueMicrotask(flush);
   }, [permission]);
+  return denied === permission;
+}
+
+/** Why the user cannot make a change that needs this permission, if that is known. */
+export function useObstacle(permission: string): string | undefined {
+  const readOnly = useStore(session)?.read_only;
+  const isDenied = useDenied(permission);
   if (readOnly) return "This console is read-only.";
   const key = /:(PutRecords|SendMessage|ReceiveMessage|StartMessageMoveTask|Publish) /.test(permission)
     ? ", and permission for its key if it has one"
     : "";
-  return denied === permission ? `You need ${permission.replace(" ", " on ")}${key}.` : undefined;
+  return isDenied ? `You need ${permission.replace(" ", " on ")}${key}.` : undefined;
 }

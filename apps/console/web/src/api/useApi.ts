@@ -2,6 +2,7 @@ import { useEffect, useState } from "react";
 import { createStore } from "@/lib/store";
 import { type Args, call, type Reply, type Route } from "./client";
 import { health } from "./live";
+import { SHOWS_ALL, useDenied } from "./permissions";
 import type { ApiError } from "./types";
 
 /** Has neither while it loads, and both if the data is older than a failed refresh. */
@@ -10,6 +11,8 @@ export interface Resource<T> {
   error?: ApiError;
   /** The data is for earlier arguments. */
   previous?: boolean;
+  /** The list may be incomplete, because the user lacks this action. */
+  lacks?: string;
 }
 
 interface Options {
@@ -61,6 +64,8 @@ export function useApi<R extends Route>(
     };
   }, [route, key, every]);
 
-  if (state.key === key) return state;
-  return keep && key ? { data: state.data, previous: true } : {};
+  const action = SHOWS_ALL[route];
+  const lacks = useDenied(action ? `${action} *` : "") ? action : undefined;
+  if (state.key === key) return { ...state, lacks };
+  return keep && key ? { data: state.data, previous: true, lacks } : {};
 }

@@ -1,4 +1,4 @@
-import type { ReactNode } from "react";
+import { createContext, type ReactNode, useContext } from "react";
 import { UNKNOWN } from "@/lib/format";
 import { classes, visible } from "@/lib/text";
 import { Icon, type IconName } from "./Icon";
@@ -69,11 +69,15 @@ export function Card({ title, aside, flush, children }: CardProps) {
   );
 }
 
+/** Within a list that may be incomplete, and so cannot say that there are none. */
+export const IsPartial = createContext(false);
+
 export function Empty({ icon, title, children }: { icon?: IconName; title: string; children?: ReactNode }) {
+  const isPartial = useContext(IsPartial);
   return (
     <div className={classes("empty", icon && "large")}>
       {icon && <Icon name={icon} size={40} />}
-      <p className="empty-title">{visible(title)}</p>
+      <p className="empty-title">{isPartial ? "None that you may see." : visible(title)}</p>
       {children}
     </div>
   );

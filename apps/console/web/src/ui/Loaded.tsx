@@ -5,7 +5,7 @@ import type { ApiError, Envelope } from "@/api/types";
 import type { Resource } from "@/api/useApi";
 import { list, sentence, visible } from "@/lib/text";
 import { Command } from "./Copy";
-import { Empty } from "./Layout";
+import { Empty, IsPartial } from "./Layout";
 import { Notice } from "./Status";
 import { Time } from "./Time";
 
@@ -73,7 +73,7 @@ interface Props<T> {
 }
 
 /** The data when it is there; otherwise grey blocks, or the reason. Data that cannot be refreshed says its age. */
-export function Loaded<T extends Envelope>({ of: { data, error }, children }: Props<T>) {
+export function Loaded<T extends Envelope>({ of: { data, error, lacks }, children }: Props<T>) {
   if (!data) return error ? <Unreadable error={error} /> : <Skeleton />;
   const shownByShell = error === UNREACHABLE || error?.code === "unauthenticated";
   return (
@@ -85,7 +85,12 @@ export function Loaded<T extends Envelope>({ of: { data, error }, children }: Pr
           </p>
         </Notice>
       )}
-      {children(data)}
+      <IsPartial.Provider value={Boolean(lacks)}>{children(data)}</IsPartial.Provider>
+      {lacks && (
+        <p className="card-bar">
+          This list has only what you may see. <code>{lacks}</code> on <code>*</code> shows all.
+        </p>
+      )}
     </>
   );
 }

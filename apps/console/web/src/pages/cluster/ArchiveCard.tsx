@@ -18,6 +18,12 @@ function Workers({ archive: { workers, failing_workers } }: { archive: Archive }
   );
 }
 
+function restoreLoss({ role, loss_ms, unprotected }: Archive): string {
+  if (role === "replaced") return "unknown here: the site that has replaced this one keeps the archive";
+  if (!isKnown(loss_ms)) return "everything: no copy of the cluster's state is known to be in the store";
+  return `${lossText(loss_ms)}${unprotected ? `, and all that is in ${unprotected}` : ""}`;
+}
+
 function Details({ archive }: { archive: Archive }) {
   if (!archive.target)
     return (
@@ -28,9 +34,7 @@ function Details({ archive }: { archive: Archive }) {
   return (
     <Facts
       facts={{
-        "A restore would lose": isKnown(archive.loss_ms)
-          ? `${lossText(archive.loss_ms)}${archive.unprotected ? `, and all that is in ${archive.unprotected}` : ""}`
-          : "everything: no copy of the cluster's state is known to be in the store",
+        "A restore would lose": restoreLoss(archive),
         "Without the store": isKnown(archive.disks_last_ms)
           ? `the disk of ${archive.fullest_broker} is full in ${duration(archive.disks_last_ms)}`
           : "no disk is known to fill",

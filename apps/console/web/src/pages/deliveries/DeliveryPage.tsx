@@ -143,7 +143,7 @@ export function DeliveryPage({ name }: { name: string }) {
               <Figure
                 label="Objects or batches written"
                 value={count(reported(delivery, "objects"))}
-                note={bytes(reported(delivery, "object_bytes"))}
+                note={`${bytes(reported(delivery, "object_bytes"))} since it last started`}
               />
             </div>
             <Card title="Records since its creation" aside={<RejectedLink of="delivery" name={name} />}>

@@ -28,9 +28,9 @@ const left = ({ column }: Box) => column * (WIDTH + GAP_X);
 const top = ({ row }: Box) => row * (HEIGHT + GAP_Y);
 const title = ({ kind, name }: Box) => `${KINDS[kind][1]} ${name}`;
 
-function pageOfBox({ kind, name }: Box) {
+function pageOfBox({ kind, name, page }: Box) {
   if (kind === "target") return "/deliveries";
-  return pageOf(kind === "endpoints" ? "topic" : kind, name);
+  return page ?? pageOf(kind === "endpoints" ? "topic" : kind, name);
 }
 
 function Line({ arrow: { from, to, lag } }: { arrow: Arrow }) {

@@ -1,7 +1,10 @@
 /** What reads from what, and where each box of the map stands. Pure. */
+import { pageOf } from "@/api/subjects";
 import type { AppRow, Delivery, QueueRow, SqlApp, SqlText, Topic } from "@/api/types";
 import { atLeast, count, duration, type Maybe, mark, plural } from "@/lib/format";
+import { withQuery } from "@/lib/router";
 import { reported } from "@/pages/deliveries/Flow";
+import { lagOf } from "@/pages/sql/Applications";
 
 export type Kind = "stream" | "queue" | "topic" | "app" | "group" | "delivery" | "sql" | "target" | "endpoints";
 
@@ -10,6 +13,8 @@ export interface Box {
   kind: Kind;
   name: string;
   troubled?: boolean;
+  /** Where its kind and name do not tell it. */
+  page?: string;
   column: number;
   row: number;
 }
@@ -42,7 +47,7 @@ function subscriber(topic: string, endpoint: string): Name {
 const waiting = ({ visible, visible_is_upper_bound, counts_are_estimates }: QueueRow) =>
   `${mark(visible_is_upper_bound, counts_are_estimates)}${count(visible)} waiting`;
 
-const worst = (lags: Maybe<number>[]) => Math.max(0, ...lags.map((lag) => lag ?? 0));
+const worst = (lags: Maybe<number>[]) => (lags.includes(null) ? null : Math.max(0, ...lags.map(Number)));
 
 function connect({ apps, deliveries, queues, sql, topics }: Resources) {
   const boxes = new Map<string, Box>();
@@ -55,8 +60,9 @@ function connect({ apps, deliveries, queues, sql, topics }: Resources) {
   };
   const add = (from: Name, to: Name, lag = "") => arrows.push({ from: box(from), to: box(to), lag });
 
-  for (const { name, reads, writes, behind_s, trouble } of sql) {
-    for (const stream of reads) add(["stream", stream], ["sql", name], duration(behind_s * 1000));
+  for (const app of sql) {
+    const { name, reads, writes, trouble } = app;
+    for (const stream of reads) add(["stream", stream], ["sql", name], lagOf(app));
     for (const stream of writes) add(["sql", name], ["stream", stream]);
     box(["sql", name]).troubled = Boolean(trouble);
   }
@@ -71,9 +77,13 @@ function connect({ apps, deliveries, queues, sql, topics }: Resources) {
     add(["delivery", name], ["target", definition.target]);
     box(["delivery", name]).troubled = state === "waiting" || state === "no worker";
   }
-  for (const { application, kind, streams, lag_ms } of apps) {
+  for (const { application, kind, streams, lag_ms, stream_lags_ms } of apps) {
     const reader: Name = [kind === "kafka" ? "group" : "app", application];
-    for (const stream of streams) add(["stream", stream], reader, atLeast(lag_ms));
+    for (const stream of streams) {
+      add(["stream", stream], reader, atLeast(kind === "fan-out" ? lag_ms : stream_lags_ms[stream]));
+      if (kind === "fan-out") box(reader).page = withQuery("/consumers", { q: application });
+      if (kind === "kcl") box(reader).page = withQuery(pageOf("app", application), { kind });
+    }
   }
   for (const { name, subscriptions } of topics) {
     const lags = new Map<Box, Maybe<number>[]>();

@@ -73,7 +73,7 @@ export function useResources(): { resources?: Resources; isPartial: boolean } {
     topics: details.topics,
   };
   const isPartial =
-    lists.some(({ error }) => error) ||
+    lists.some(({ error, lacks }) => error || lacks) ||
     [apps.data, queues.data, topics.data, ...details.topics].some((page) => page?.cursor) ||
     resources.sql.length < applications.length ||
     details.topics.length < (topics.data?.topics.length ?? 0);

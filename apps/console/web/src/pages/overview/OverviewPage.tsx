@@ -62,7 +62,7 @@ export function OverviewPage() {
       <Verdict cluster={cluster.data} />
       {empty ? (
         <Card flush>
-          <FirstStream />
+          <Loaded of={totals}>{() => <FirstStream />}</Loaded>
         </Card>
       ) : (
         <Figures totals={totals.data} />

@@ -32,7 +32,9 @@ function Remedy({ finding: { code, what_to_do, command, subject, since_ms } }: {
         {command?.includes(" rejected list ") ? (
           <Link to={withQuery("/rejected", { [subject.kind]: subject.name })}>Show its rejected records</Link>
         ) : (
-          <Link to={pageOf(subject.kind, subject.name)}>Show {visible(subject.name) || "details"}</Link>
+          <Link to={code.startsWith("team_") ? "/usage" : pageOf(subject.kind, subject.name)}>
+            Show {visible(subject.name) || "details"}
+          </Link>
         )}
       </p>
       {command && (

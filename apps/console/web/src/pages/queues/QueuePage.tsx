@@ -34,7 +34,11 @@ const CHARTS: HistoryChart[] = [
 function Dead({ queue }: { queue: Queue }) {
   const name = queue.dead_letter_queue;
   const target = useApi("GET /queues/:queue", name ? { queue: name } : null, SLOW).data;
-  const note = name && <Link to={pageOf("queue", name)}>in {name}</Link>;
+  const note = name && (
+    <>
+      <Link to={pageOf("queue", name)}>in {name}</Link>, from all its sources
+    </>
+  );
   const value = name ? countOf(target, "visible") : countOf(queue, "dead");
   return <Figure label="Dead" value={value} note={note} alarm="warning" />;
 }

@@ -29,9 +29,11 @@ function State({ state }: { state: string }) {
   return <Status tone={TONES[state] ?? "busy"}>{humanize(state)}</Status>;
 }
 
+export const lagOf = (app: SqlApp) => duration(app.state === "STOPPED" ? null : reported(app, app.behind_s * 1000));
+
 const FIGURES: Column<SqlApp>[] = [
   { title: "State", width: 136, cell: ({ state }) => <State state={state} /> },
-  { title: "Lag", width: 104, kind: "number", cell: (app) => duration(reported(app, app.behind_s * 1000)) },
+  { title: "Lag", width: 104, kind: "number", cell: lagOf },
   { title: "Records read", width: 128, kind: "number", cell: (app) => count(reported(app, app.records)) },
   { title: "Rows written", width: 128, kind: "number", cell: (app) => count(reported(app, app.rows_put)) },
   { title: "Errors", width: 96, kind: "number", cell: (app) => count(reported(app, app.errors)) },

@@ -1,4 +1,4 @@
-import type { Topic } from "@/api/types";
+import { session } from "@/api/client";
 import { ONCE, useApi } from "@/api/useApi";
 import { count, plural } from "@/lib/format";
 import { useDebounced } from "@/lib/hooks";
@@ -51,7 +51,7 @@ function Matches({ topic, values }: { topic: string; values: typeof BLANK_MESSAG
   return (
     <Notice tone="info">
       <b>
-        It would reach {count(data.passed)} of {plural(data.total, "subscription")}.
+        It would reach {count(data.passed)} of {plural(data.total, "confirmed subscription")}.
         {data.unsearched > 0 && ` ${count(data.unsearched)} more were not tried.`}
       </b>
       {data.subscriptions.slice(0, MATCHES_SHOWN).map(({ id, endpoint, passes }) => (
@@ -63,7 +63,10 @@ function Matches({ topic, values }: { topic: string; values: typeof BLANK_MESSAG
   );
 }
 
-export function Publish({ topic: { name: topic, arn, fifo } }: { topic: Topic }) {
+/** Needs only the name, because who may publish often may not list the subscriptions. */
+export function Publish({ topic }: { topic: string }) {
+  const fifo = topic.endsWith(".fifo");
+  const arn = `arn:aws:sns:${session.get()?.region}:${session.get()?.account}:${topic}`;
   return (
     <Action
       label="Publish"

@@ -137,9 +137,9 @@ export function TopicPage({ name }: { name: string }) {
             <>
               <Subscribe topic={topic} />
               <DeleteTopic topic={topic} />
-              <Publish topic={topic} />
             </>
           )}
+          {(topic || resource.error?.code === "denied") && <Publish topic={name} />}
         </>
       }
     >
