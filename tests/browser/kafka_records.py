@@ -15,7 +15,7 @@ from harness.registry import Registry, avro, avro_record
 
 with_modules(["confluent_kafka", "kafka"], ["confluent-kafka", "kafka-python"])
 
-import confluent_kafka  # noqa: E402
+import confluent_kafka.admin  # noqa: E402
 
 CREATED_MS = 1769940000250
 HEADERS = [("trace", b"first"), ("raw", b"\xff\0"), ("none", None), ("trace", b"last")]
@@ -87,6 +87,22 @@ def put_again_keeps_the_whole_record(page):
     put_again(page, topic, 2, {"Data": "back"})
     wanted = [*ODD, (b"\xff\x01", b"edited", HEADERS), (b"gone", b"back", None)]
     same(consume(page, topic, 1, len(ODD), len(wanted)), wanted, "the copies")
+
+
+def no_other_record_takes_the_place_of_a_deleted_one(page):
+    topic = page.kafka.create_topic(1)
+    produce(page, topic, 0, ODD[:3])
+    go(page, f"/streams/{topic}")
+    page.open_row("Records", "binary key")
+    page.click("button", "Put again")
+    page.find("dialog", "*")
+    admin = confluent_kafka.admin.AdminClient(page.kafka.librdkafka())
+    for deletion in admin.delete_records([confluent_kafka.TopicPartition(topic, 0, 1)]).values():
+        deletion.result()
+    page.tolerate("status of 404")
+    page.click("button", "Put")
+    page.see("may have expired", "dialog", "*")
+    same(page.cluster.run("weir", "get", topic).stdout, "long key\n\n", "the topic's values")
 
 
 def a_kinesis_record_is_put_again_by_its_key(page):
@@ -215,7 +231,8 @@ def main():
     with Cluster(arguments.bin, controllers=1, console=True, kafka=True, deliveries=1, analysts=0, archivists=0) as cluster, \
             Kafka.of(cluster) as kafka, Browser(cluster) as page:
         page.kafka = kafka
-        return run_all(page.cases(put_again_keeps_the_whole_record, a_kinesis_record_is_put_again_by_its_key, an_export_has_the_whole_records,
+        return run_all(page.cases(put_again_keeps_the_whole_record, no_other_record_takes_the_place_of_a_deleted_one,
+                                  a_kinesis_record_is_put_again_by_its_key, an_export_has_the_whole_records,
                                   keys_partitions_and_offsets, no_split_by_load_and_no_key_of_garbage, first_unread_after_a_topic_has_grown,
                                   records_with_a_schema))
 

@@ -109,11 +109,12 @@ void handle_archive(struct call *call)
         return;
     }
     const char *name = params_text(&call->params, "stream");
-    uint64_t bytes = 0, streams = 0;
+    uint64_t bytes = 0, pending_bytes = 0, streams = 0;
     write_cluster(call, archive);
     write_sites(whole_archive_status(archive), &call->json);
     for (size_t i = 0; i < archive->stream_count; i++) {
         bytes += archive->streams[i].bytes;
+        pending_bytes += archive->streams[i].pending_bytes;
         streams += !stream_is_internal(archive->streams[i].name);
         if (name != NULL && strcmp(archive->streams[i].name, name) == 0) {
             write_stream(archive, &archive->streams[i], &call->json);
@@ -121,5 +122,6 @@ void handle_archive(struct call *call)
     }
     json_number(&call->json, "streams", streams);
     json_number(&call->json, "bytes", bytes);
+    json_number(&call->json, "pending_bytes", pending_bytes);
     weir_archive_free(archive);
 }

@@ -39,6 +39,9 @@ function Details({ archive }: { archive: Archive }) {
           ? `the disk of ${archive.fullest_broker} is full in ${duration(archive.disks_last_ms)}`
           : "no disk is known to fill",
         Archived: `${plural(archive.streams, "stream")}, ${bytes(archive.bytes)} in target ${archive.target}`,
+        Pending:
+          archive.pending_bytes > 0 &&
+          `${bytes(archive.pending_bytes)} of recent records, which brokers cannot drop yet`,
         Bucket: archive.bucket ?? false,
         Prefix: archive.prefix ?? false,
         "The store's error": archive.store_error ?? false,
