@@ -275,7 +275,7 @@ def tour_archive(world, t):
     store = os.path.join(world.cluster.dir, "cold")
     os.mkdir(store)
     world.weirctl("delivery", "target", "create", "cold", "--folder", store)
-    world.weirctl("archive", "set", "--target", "cold", "--lag", "1s")
+    world.weirctl("archive", "set", "--target", "cold", "--lag", "1s", "--no-all")
     t("GET /archive", lambda r: "payroll" in r["unprotected"] and (r["role"], r["standbys"]) == ("primary", []), ann=200)
     same("payroll" in t.ann("GET /archive")["unprotected"], False, "whether Ann sees another's stream among the unprotected")
     for stream in ("payroll", "orders"):

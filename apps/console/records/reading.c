@@ -24,13 +24,13 @@ bool shard_has_log(const struct weir_shard *shard)
 bool shard_is_wanted(const struct call *call, const struct weir_stream *stream, uint32_t shard)
 {
     const Weir__KafkaTopic *topic = admin_stream_attributes(stream)->kafka;
-    const struct param *partition = params_find(&call->params, "partition");
+    uint64_t partition = 0; /* a delivery's parameter of this name has keys, such as "day=.day" */
     struct kafka_link link;
     return shard_has_log(&stream->shards[shard]) &&
            params_number(&call->params, "shard", shard) == shard &&
-           (partition == NULL ||
-            (topic != NULL && partition->number < topic->n_shards &&
-             kafka_link_of_shard(topic, (uint32_t)partition->number, shard, &link)));
+           (!number_parse(params_bytes(&call->params, "partition"), &partition) ||
+            (topic != NULL && partition < topic->n_shards &&
+             kafka_link_of_shard(topic, (uint32_t)partition, shard, &link)));
 }
 
 const double *shard_partitions(struct call *call, const struct weir_stream *stream)
