@@ -72,7 +72,7 @@ def delivered_rows(request, rig, name, target):
     return [json.loads(row) for row, in duckdb.sql(f"SELECT to_json(t) FROM read_parquet('{rig.lake / name}/**', union_by_name = true) t").fetchall()]
 
 
-TARGETS = [pytest.param("directory", marks=pytest.mark.main), "lake", "db"]
+TARGETS = ["directory", pytest.param("lake", marks=pytest.mark.main), "db"]
 
 
 @pytest.mark.parametrize("target", TARGETS)

@@ -151,7 +151,7 @@ def test_each_topic_of_a_request_has_its_own_outcome(cluster, kafka):
              (new_topic("x" * 129), INVALID_TOPIC), (new_topic(".."), INVALID_TOPIC), (new_topic("_weir_x"), INVALID_TOPIC),
              (new_topic("a", num_partitions=0), 37), (new_topic("b", replication_factor=4), 38),
              (new_topic("c", assignments=[{"partition_index": 0, "broker_ids": [1]}]), 39),
-             (new_topic("d", {"cleanup.policy": "compact", "max.compaction.lag.ms": "1000"}), INVALID_CONFIG),
+             (new_topic("d", {"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "2"}), INVALID_CONFIG),
              (new_topic("e", {"segment.ms": None}), INVALID_CONFIG)]
     for validate_only in True, False:
         results = create(connection, *(topic for topic, _ in cases), validate_only=validate_only)

@@ -88,7 +88,7 @@ def test_avro_keeps_its_columns_through_aliases_promotions_and_branches(flow, st
         assert stored(place)[3] == {"id": 4, "who": "d", "items": [{"zip": "z4", "n": 4, "land": "DE"}]}
 
 
-@pytest.mark.parametrize("place", [pytest.param("iceberg", marks=pytest.mark.main), "postgres", "parquet"])
+@pytest.mark.parametrize("place", ["iceberg", "postgres", "parquet"])
 def test_protobuf_keeps_its_columns_by_their_numbers_after_a_restart(flow, stored, place):
     first = message(flow, "message Order { int64 id = 1; int32 amount = 2; Ship ship = 3; string old = 4; } message Ship { string zip = 1; }")
     second = message(flow, "message Order { int64 id = 1; int64 cents = 2; To to = 3; string note = 5; } message To { string postcode = 1; }")
@@ -113,6 +113,7 @@ def test_versions_in_one_sample_give_one_column(flow, stored, place):
     assert stored(place) == [{"id": 1, "zip": "z1", "rate": 0.10000000149011612, "k": "k1"}, {"id": 2, "zip": "z2", "rate": 0.1, "k": "k2"}]
 
 
+@pytest.mark.main
 def test_only_what_cannot_be_matched_is_reported(flow):
     def put(*values, **fields):
         flow.put(flow.registry.add(record("Order", id="long", ship=record("Ship", **fields))) + avro(*values))
