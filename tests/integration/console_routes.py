@@ -288,6 +288,9 @@ def tour_archive(world, t):
 
 
 def tour_end(world, t):
+    t("GET /rejected", lambda r: r["items"] == [], ann=(403, 404), delivery="payroll-copy", count=1)
+    for action in "retry", "dismiss":  # tests/browser/rejected.py has records
+        t(f"POST /rejected/{action}", ann=(403, 404), delivery="payroll-copy")
     t("DELETE /sql/apps/:name", name="payroll-sql")
     t("DELETE /deliveries/:name", name="payroll-copy")
     t("DELETE /targets/:name", name="payroll-lake")

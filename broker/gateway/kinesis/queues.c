@@ -347,7 +347,7 @@ static const Weir__QueueRow *add_page(struct gateway_request *r, struct value *l
     for (uint32_t i = 0; i < route_stream_count(route); i++) {
         const struct route_stream *stream = route_stream_at(route, i);
         const Weir__QueueRow *row =
-            stream->id == from_stream
+            from.size > 4 && stream->id == from_stream
                 ? catalog_seek(r->options->catalog, bytes_of(from.data + 4, from.size - 4))
             : stream->id > from_stream ? first_over(r, stream)
                                        : NULL;
