@@ -20,7 +20,7 @@ weir_require(YAML yaml-0.1>=0.2)
 weir_library(client_program
     SOURCES common/input.c common/names.c common/place.c common/profile.c common/program.c common/confirm.c common/signals.c common/usage.c common/values.c
             ${CMAKE_CURRENT_BINARY_DIR}/completion_scripts.c common/completion.c
-            common/command.c common/complete.c common/former.c common/help.c common/commands.c
+            common/command.c common/complete.c common/dependents.c common/effects.c common/former.c common/help.c common/commands.c
             stream/app_change.c stream/app_reset.c stream/reset_plan.c stream/group_plan.c stream/groups.c stream/apps.c stream/consumers.c stream/control.c stream/erase.c stream/kafka.c stream/limits.c stream/settings.c stream/streams.c stream/trim.c stream/update.c
             cluster/balance.c cluster/bundle.c cluster/certificates.c cluster/replace_ca.c cluster/controllers.c cluster/events.c
             cluster/disks.c cluster/figures.c cluster/limits.c cluster/moves.c cluster/skip_damage.c cluster/teams.c

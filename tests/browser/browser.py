@@ -176,12 +176,16 @@ class Browser:
         self.click("button", verb)
         self.wait(lambda: not self.js("document.querySelector('dialog')"), f"'{verb}' does not succeed")
 
-    def change(self, button, fields=None):
-        """Opens the dialog of a change, fills it in and submits it."""
+    def change(self, button, fields=None, asks=None):
+        """Opens the dialog of a change, fills it in and submits it. `asks` is a part of the question that its command then has."""
         self.click("button", button)
         self.find("dialog", "*")
         self.fill(fields or {})
-        self.submit(button.split()[0])
+        verb = button.split()[0]
+        if asks:
+            self.click("button", verb)
+            self.see(asks, "dialog", "*")
+        self.submit(f"Yes, {verb.lower()}" if asks else verb)
 
     def drag(self, element, start, end):
         """Across an element, between two shares of its width."""

@@ -361,7 +361,7 @@ def stale_target(page):
     page.submit("Cancel")
     page.go("/")
     page.go("/deliveries")
-    page.change("Replace", {"Password or token": "new"})
+    page.change("Replace", {"User": "weir", "Password or token": "new"})
     expect(patterns() == "resize", "the patterns are not kept")
     define("update", "--authority", page.cluster.env["WEIR_CA"])
     page.go("/")

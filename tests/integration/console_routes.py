@@ -191,7 +191,7 @@ def tour_queues(world, t):
     t("POST /queues/:queue/purge", **queue)
     t("GET /queues/:queue", lambda r: (r["visibility_s"], r["visible"]) == (120, 0), **queue)
     world.cluster.run("weir", "queue", "send", "payroll-dead", stdin="x\n" * 200)
-    t("POST /queues/:queue/redrive", **dead, to="payroll-jobs", rate=1)
+    t("POST /queues/:queue/redrive", **dead, to="payroll-jobs", rate=1, no_wait=True)
     t("DELETE /queues/:queue/redrive", **dead)
     t("GET /queues/:queue", has("CANCEL"), **dead)
 
@@ -213,6 +213,7 @@ def tour_topics(world, t):
     t("GET /history", lambda r: any(r["series"]["sent"]), of="queue/payroll-jobs", range="24h")
     t("POST /topics", name="payroll-old", archive_days=7)
     made = t("POST /topics/:topic/subscriptions", topic="payroll-old", endpoint="payroll-jobs", raw=True)
+    t("PUT /topics/:topic/subscriptions/:id", topic="payroll-old", id=made["result"]["arn"][-36:], unset="raw")
     t("DELETE /topics/:topic/subscriptions/:id", topic="payroll-old", id=made["result"]["arn"][-36:])
     t("DELETE /topics/:topic", topic="payroll-old", with_archive=True)
 

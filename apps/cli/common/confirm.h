@@ -1,5 +1,11 @@
 /* What a person is told and asked before a command runs. program.h has the functions with which a
- * command asks by itself. Main thread only. */
+ * command asks by itself. Main thread only.
+ *
+ * The console asks in its dialogs. With the variable WEIR_ASK, a command that would ask prints
+ * {"question": ..., "effects": ...} instead, and fails without a change:
+ *
+ *     WEIR_ASK=only    the question of the command's row, or "". The command never runs
+ *     WEIR_ASK=first   only a question that depends on the options, as for a shorter retention */
 #pragma once
 
 #include "apps/cli/common/program.h"

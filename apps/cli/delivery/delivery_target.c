@@ -274,6 +274,12 @@ static enum status check_usable(const struct before *before, struct target *targ
 {
     bool keeps_secret = before != NULL && before->has_secrets &&
                         before->target.type == target->type && target->secret[0] == '\0';
+    if (target_traits(target)->is_function && target->secret[0] != '\0' &&
+        target->access_key[0] == '\0') {
+        return error_set(error, STATUS_INVALID,
+                         "a function gets WEIR_ENDPOINT_KEY as the password of --user: give both, "
+                         "or neither");
+    }
     if (keeps_secret) {
         target->secret[0] = '*';
     }

@@ -69,8 +69,10 @@ static bool uses_sigv4(const struct target *t)
 /* A target that signs has the ID of its access key in that member. */
 static bool has_user(const struct target *t)
 {
-    return target_traits(t)->is_catalog ? uses_oauth(t)
-                                        : is_server(t) && !is_store(t) && t->region[0] == '\0';
+    bool sends_only_key = t->type == TARGET_HTTP || t->type == TARGET_SPLUNK;
+    return target_traits(t)->is_catalog
+               ? uses_oauth(t)
+               : is_server(t) && !is_store(t) && !sends_only_key && t->region[0] == '\0';
 }
 
 #define MEMBER(name) offsetof(struct target, name), sizeof(((struct target *)0)->name)

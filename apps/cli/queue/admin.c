@@ -1,5 +1,6 @@
 /* weir queue create, set, list, purge and delete. */
 #include <inttypes.h>
+#include <stddef.h>
 #include <string.h>
 
 #include "apps/cli/common/place.h"
@@ -167,28 +168,48 @@ int run_queue_create(struct program *program, const char *const *words)
     return change(&values, &request);
 }
 
-static bool confirm_queue_retention(struct program *program,
-                                    const struct weir_queue_request *request)
+const struct queue_loss queue_losses[] = {
+    {"retention", "the messages beyond its new retention", WEIR_QUEUE_SET_RETENTION,
+     offsetof(struct weir_queue_settings, retention_s)},
+    {"keep", "deleted messages that could be replayed", WEIR_QUEUE_SET_KEEP,
+     offsetof(struct weir_queue_settings, keep_s)},
+    {0}};
+
+static uint32_t seconds_of(const struct weir_queue_settings *settings,
+                           const struct queue_loss *loss)
+{
+    return *(const uint32_t *)(const void *)((const char *)settings + loss->offset);
+}
+
+/* If the queue cannot be read, each of them may become shorter. */
+static bool confirm_queue_losses(struct program *program, const struct weir_queue_request *request)
 {
     const struct weir_queue_request get = {.action = WEIR_QUEUE_GET, .name = request->name};
     struct weir_queues *found = NULL;
-    char after[TEXT_DURATION_BYTES];
-    if ((request->settings.given & WEIR_QUEUE_SET_RETENTION) == 0 || !program_asks(program)) {
+    char text[512] = "";
+    if (!program_asks(program) || weir_queue_kind_of(request->name) == WEIR_QUEUE_OVER_STREAM ||
+        weir_queue_admin(program->client, &get, program->timeout_ms, &found, NULL) ==
+            WEIR_NOT_FOUND) {
         return true;
     }
-    enum weir_status status =
-        weir_queue_admin(program->client, &get, program->timeout_ms, &found, NULL);
-    bool may_be_shorter =
-        status == WEIR_OK && found->count == 1
-            ? request->settings.retention_s < found->queues[0].settings.retention_s
-            : status != WEIR_NOT_FOUND;
+    for (const struct queue_loss *loss = queue_losses; loss->name != NULL; loss++) {
+        char before[TEXT_DURATION_BYTES] = "?", after[TEXT_DURATION_BYTES];
+        uint64_t now_s = found != NULL ? seconds_of(&found->queues[0].settings, loss) : UINT32_MAX;
+        uint64_t next_s = seconds_of(&request->settings, loss);
+        size_t size = strlen(text);
+        if ((request->settings.given & loss->bit) == 0 || next_s >= now_s) {
+            continue;
+        }
+        if (found != NULL) {
+            text_duration(now_s * 1000, before);
+        }
+        text_duration(next_s * 1000, after);
+        (void)snprintf(text + size, sizeof(text) - size,
+                       "%s its %s from %s to %s, and permanently delete %s",
+                       size > 0 ? "; also" : "", loss->name, before, after, loss->what);
+    }
     weir_queues_free(found);
-    text_duration((uint64_t)request->settings.retention_s * 1000, after);
-    return !may_be_shorter ||
-           program_confirm(
-               program,
-               "Shorten the retention of queue %s to %s, and permanently delete older messages?",
-               request->name, after);
+    return text[0] == '\0' || program_confirm(program, "Queue %s: shorten%s?", request->name, text);
 }
 
 int run_queue_update(struct program *program, const char *const *words)
@@ -198,7 +219,7 @@ int run_queue_update(struct program *program, const char *const *words)
     queue_read_settings(&values, words[0], &request.settings);
     values_require(&values, request.settings.given != 0,
                    "no setting is given; see 'weir queue update --help'");
-    if (values.error.status == STATUS_OK && !confirm_queue_retention(program, &request)) {
+    if (values.error.status == STATUS_OK && !confirm_queue_losses(program, &request)) {
         return EXIT_CODE_FAILED;
     }
     return change(&values, &request);

@@ -1,5 +1,6 @@
 /* weir queue describe: settings from the controllers, counts from the queue's leaders. */
 #include <inttypes.h>
+#include <string.h>
 
 #include "apps/cli/common/text.h"
 #include "apps/cli/queue/queue.h"
@@ -75,6 +76,9 @@ static int print_json(const struct program *program, const struct weir_queue *qu
         json_string(&json, "destination", queue->redrives[i].destination);
         json_number(&json, "started_ms", queue->redrives[i].started_ms);
         json_number(&json, "moved", queue->redrives[i].moved);
+        if (strcmp(queue->redrives[i].state, "FAILED") == 0) {
+            json_string(&json, "reason", QUEUE_REDRIVE_FAILURE);
+        }
         json_object_end(&json);
     }
     json_array_end(&json);
@@ -118,8 +122,9 @@ static void print_settings(const struct weir_queue *queue)
         queue_print_field("key", "%s", settings->key);
     }
     if (queue->redrive_count > 0) {
-        queue_print_field("last redrive", "%s, %" PRIu64 " moved", queue->redrives[0].state,
-                          queue->redrives[0].moved);
+        queue_print_field("last redrive", "%s, %" PRIu64 " moved%s", queue->redrives[0].state,
+                          queue->redrives[0].moved,
+                          strcmp(queue->redrives[0].state, "FAILED") == 0 ? ": " QUEUE_REDRIVE_FAILURE : "");
     }
 }
 

@@ -12,6 +12,15 @@ struct queue_total {
     bool is_estimate;
 };
 
+#define QUEUE_REDRIVE_FAILURE "a message has no source queue, or its destination does not exist"
+
+/* The durations whose shortening deletes messages. The list ends with a NULL name. */
+extern const struct queue_loss {
+    const char *name, *what;
+    uint32_t bit;
+    size_t offset; /* of its seconds in struct weir_queue_settings */
+} queue_losses[];
+
 /* ---- admin.c: these return the exit code ---- */
 
 /* `out` may be NULL. */

@@ -54,7 +54,7 @@ static bool check_task(const struct program *program, const struct weir_queue *q
         *code = program_fail(
             program, WEIR_IO,
             "the redrive failed after %" PRIu64
-            " messages: a message has no source queue, or its destination does not exist (choose one with --to)",
+            " messages: " QUEUE_REDRIVE_FAILURE " (choose one with --to)",
             *moved);
     } else if (strcmp(task->state, "CANCELLED") == 0) {
         *code = program_fail(program, WEIR_CANCELLED,

@@ -80,7 +80,10 @@ static bool wait_for_end(struct call *call, struct subprocess *child, uint64_t *
 static void write_change(struct call *call, struct subprocess *child, const char *command)
 {
     bool has_result = members_of(buf_bytes(&child->out)).data != NULL;
-    subprocess_finish(child, call);
+    /* A command that asks has failed, so that it changes nothing (apps/cli/common/confirm.h). */
+    if (!has_result || strncmp(call_copy(call, buf_bytes(&child->out)), "{\"question\":", 12) != 0) {
+        subprocess_finish(child, call);
+    }
     json_string(&call->json, "command", command);
     json_raw(&call->json, "result", has_result ? buf_bytes(&child->out) : bytes_of_string("null"));
     json_string(&call->json, "output",

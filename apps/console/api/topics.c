@@ -132,6 +132,7 @@ static void on_subscriptions(const struct weir_topics *page, void *context)
         json_string(json, "endpoint", url_shown(one->endpoint).text);
         json_bool(json, "pending", one->pending);
         json_bool(json, "catching_up", one->catching_up);
+        json_bool(json, "raw", one->raw);
         json_nonempty(json, "filter", one->filter_policy);
         json_bool(json, "filters_body", one->filters_body);
         json_figure(json, "behind_messages", figure_if(knows_lag, one->behind_messages));

@@ -31,6 +31,7 @@ static void add_environment(struct call *call, struct words *out)
         {"WEIR_SOURCE_ADDRESS", call->source},
         {"WEIR_SQL_DENY", config->read_only ? "files,outputs" : "files"},
         {"WEIR_PRICES", config->price_list},
+        {"WEIR_ASK", params_text(&call->params, "ask")},
         {"TZ", "UTC"},
         {"ASAN_OPTIONS", getenv("ASAN_OPTIONS")},
         {"TSAN_OPTIONS", getenv("TSAN_OPTIONS")},

@@ -79,7 +79,7 @@ static void add_word(struct builder *b, struct bytes word)
     if (word.data[0] == '<') {
         b->line->input = bytes_of_string(text);
         (void)bytes_split(&b->line->input, '<');
-        show(b, "< app.sql");
+        show(b, bytes_are(word, "<{sql}") ? "< app.sql" : "< ca.crt");
     } else if (isupper(word.data[0]) != 0) {
         words_add(&b->line->environment, text);
         show(b, text_of(arena_format(b->arena, "%.*s=...", (int)strcspn(text, "="), text)));
@@ -145,7 +145,7 @@ enum status command_line_build(const char *command, const struct params *params,
         add_word(&b, bytes_split(&rest, ' '));
     }
     for (size_t i = 0; i < params->count; i++) {
-        if (!b.is_used[i]) {
+        if (!b.is_used[i] && strcmp(params->list[i].name, "ask") != 0) {
             add_option(&b, &params->list[i]);
         }
     }

@@ -32,7 +32,7 @@ const struct api_route api_routes[] = {
 #define ROUTE(id, method, path, access, parameters, reply, summary) \
     {#method, (path), (parameters), #reply, NULL, API_##access},
 #define COMMAND(method, path, command, parameters, reply, summary) \
-    {#method, (path), (parameters), #reply, (command), ACCESS_OF_##method},
+    {#method, (path), "ask?: 'only'|'first'; " parameters, #reply, (command), ACCESS_OF_##method},
 #include "apps/console/api.def"
 };
 const size_t api_route_count = sizeof(api_routes) / sizeof(api_routes[0]);

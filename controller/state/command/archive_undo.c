@@ -376,7 +376,7 @@ static void revive_stream(struct db *db, const struct archive_plan *plan)
     archive_restore_positions(db, deleted);
     db_deleted_remove(db, plan->stream.id);
     db_event(db, DB_TOPIC_STREAM, plan->stream.name,
-             "was deleted, and comes back from the archive");
+             "comes back from the archive: its deletion was undone");
 }
 
 static bool team_allows_revival(struct db *db, const Weir__ClusterSettings *settings,

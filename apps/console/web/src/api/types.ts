@@ -93,14 +93,14 @@ export type Queues = Paged & { queues: QueueRow[] };
 export type QueueRow = { name: string; kind: "standard" | "fifo" | "stream"; dead_letter_queue?: string; visible: number | null; visible_is_upper_bound: boolean; in_flight: number | null; delayed: number | null; dead: number | null; /** all but `in_flight` */ counts_are_estimates: boolean; /** when the oldest message was sent; 0: there is none */ oldest_ms: number | null };
 export type Queue = QueueRow & { bytes: number | null; created_ms: number; visibility_s: number; wait_s: number; max_receives: number; retention_s?: number; delay_s?: number; keep_s?: number; max_message_bytes?: number; content_deduplication?: boolean; none_ready?: string; groups: Group[]; redrives: Redrive[] };
 export type Group = { group: string; messages: number };
-export type Redrive = { state: string; destination: string; started_ms: number; moved: number };
+export type Redrive = { state: string; destination: string; started_ms: number; moved: number; reason?: string };
 export type Message = { id: string; body?: string; body_base64?: string; sent_ms: number; receive_count: number; group?: string; deduplication_id?: string; sender?: string; source_queue?: string; state?: string; state_ms?: number; attributes: Record<string, Attribute> };
 export type Attribute = { type: string; value?: string; value_base64?: string };
 export type Sent = { id: string };
 export type Topics = Paged & { topics: TopicRow[] };
 export type TopicRow = { name: string; fifo: boolean; created_ms: number; confirmed: number; pending: number };
 export type Topic = TopicRow & Paged & { arn: string; subscriptions: Subscription[]; /** `q` is compared with the first 50,000 */ unsearched: number };
-export type Subscription = { id: string; protocol: string; endpoint: string; pending: boolean; catching_up: boolean; filter: string | null; filters_body: boolean; behind_messages: number | null; behind_ms: number | null; replay: string | null; last_error: string | null; last_error_ms: number | null; counts: FlowCounts | null };
+export type Subscription = { id: string; protocol: string; endpoint: string; pending: boolean; catching_up: boolean; raw: boolean; filter: string | null; filters_body: boolean; behind_messages: number | null; behind_ms: number | null; replay: string | null; last_error: string | null; last_error_ms: number | null; counts: FlowCounts | null };
 export type Matches = { total: number; passed: number; /** the first 200 confirmed ones */ subscriptions: Match[]; /** beyond the first 50,000, and not in `total` */ unsearched: number };
 export type Match = { id: string; endpoint: string; passes: boolean };
 export type Identities = { identities: Identity[] };
@@ -207,8 +207,8 @@ export interface Routes {
   "POST /deliveries/:name/redrive": { path: { name: string }; params: { from?: string; since?: string }; reply: Envelope & Done };
   "DELETE /deliveries/:name": { path: { name: string }; params: Record<never, never>; reply: Envelope & Done };
   "GET /targets": { path: Record<never, never>; params: Record<never, never>; reply: Envelope & Targets };
-  "POST /targets": { path: Record<never, never>; params: { name: string; folder?: string; s3?: string; postgres?: string; redshift?: string; search?: string; splunk?: string; http?: string; function?: string; region?: string; path_style?: boolean; roles?: string; buckets?: string; functions?: string; share_with?: string; iceberg?: string; store?: string; warehouse?: string; auth?: string; oauth_url?: string; oauth_scope?: string; signing_name?: string; location?: string; sse?: string; sse_kms_key_id?: string; max_connections?: number; registry?: string; unknown_ids?: string; user?: string; access_key_id?: string; secret_access_key?: string; password?: string }; reply: Envelope & Done };
-  "PUT /targets/:name": { path: { name: string }; params: { folder?: string; s3?: string; postgres?: string; redshift?: string; search?: string; splunk?: string; http?: string; function?: string; region?: string; path_style?: boolean; roles?: string; buckets?: string; functions?: string; share_with?: string; iceberg?: string; store?: string; warehouse?: string; auth?: string; oauth_url?: string; oauth_scope?: string; signing_name?: string; location?: string; sse?: string; sse_kms_key_id?: string; max_connections?: number; registry?: string; unknown_ids?: string; user?: string; access_key_id?: string; secret_access_key?: string; password?: string; unset?: string }; reply: Envelope & Done };
+  "POST /targets": { path: Record<never, never>; params: { name: string; folder?: string; s3?: string; postgres?: string; redshift?: string; search?: string; splunk?: string; http?: string; function?: string; region?: string; path_style?: boolean; roles?: string; buckets?: string; functions?: string; share_with?: string; iceberg?: string; store?: string; warehouse?: string; auth?: string; oauth_url?: string; oauth_scope?: string; signing_name?: string; location?: string; sse?: string; sse_kms_key_id?: string; max_connections?: number; registry?: string; unknown_ids?: string; weir?: string; queue?: string; topic?: string; worker_credentials?: boolean; ca_file?: "-"; ca?: string; user?: string; access_key_id?: string; secret_access_key?: string; password?: string }; reply: Envelope & Done };
+  "PUT /targets/:name": { path: { name: string }; params: { folder?: string; s3?: string; postgres?: string; redshift?: string; search?: string; splunk?: string; http?: string; function?: string; region?: string; path_style?: boolean; roles?: string; buckets?: string; functions?: string; share_with?: string; iceberg?: string; store?: string; warehouse?: string; auth?: string; oauth_url?: string; oauth_scope?: string; signing_name?: string; location?: string; sse?: string; sse_kms_key_id?: string; max_connections?: number; registry?: string; unknown_ids?: string; weir?: string; queue?: string; topic?: string; worker_credentials?: boolean; ca_file?: "-"; ca?: string; user?: string; access_key_id?: string; secret_access_key?: string; password?: string; unset?: string }; reply: Envelope & Done };
   "DELETE /targets/:name": { path: { name: string }; params: Record<never, never>; reply: Envelope & Done };
   "POST /sql/check": { path: Record<never, never>; params: { sql: string; until_now?: boolean }; reply: Envelope & SqlCheck };
   "GET /streams/:stream/columns": { path: { stream: string }; params: Record<never, never>; reply: Envelope & Columns };
@@ -230,7 +230,7 @@ export interface Routes {
   "POST /queues/:queue/messages": { path: { queue: string }; params: { body: string; group?: string; deduplication_id?: string; delay_s?: number; attributes?: Record<string, string> }; reply: Envelope & Sent };
   "POST /queues": { path: Record<never, never>; params: { name: string; from?: string; visibility?: string; retention?: string; delay?: string; wait?: string; max_size?: string; dead_letter?: string; receives?: number; keep?: string; content_deduplication?: string }; reply: Envelope & Done };
   "PUT /queues/:queue": { path: { queue: string }; params: { visibility?: string; retention?: string; delay?: string; wait?: string; max_size?: string; dead_letter?: string; receives?: number; keep?: string; content_deduplication?: string }; reply: Envelope & Done };
-  "POST /queues/:queue/redrive": { path: { queue: string }; params: { to?: string; rate?: number }; reply: Envelope & Done };
+  "POST /queues/:queue/redrive": { path: { queue: string }; params: { to?: string; rate?: number; no_wait?: boolean }; reply: Envelope & Done };
   "DELETE /queues/:queue/redrive": { path: { queue: string }; params: Record<never, never>; reply: Envelope & Done };
   "GET /queues/:queue/replay": { path: { queue: string }; params: { from?: string; since?: string; until?: string; match?: string }; reply: Envelope & { items: Message[]; total: number } };
   "POST /queues/:queue/replay": { path: { queue: string }; params: { from?: string; since?: string; until?: string; match?: string; to?: string }; reply: Envelope & Done };
@@ -243,6 +243,7 @@ export interface Routes {
   "POST /topics/:topic/replay": { path: { topic: string }; params: { subscription: string; from?: string; until?: string; cancel?: boolean }; reply: Envelope & Done };
   "POST /topics": { path: Record<never, never>; params: { name: string; archive_days?: number }; reply: Envelope & Done };
   "POST /topics/:topic/subscriptions": { path: { topic: string }; params: { endpoint: string; raw?: boolean; filter?: string; filter_body?: boolean; dead_letter?: string }; reply: Envelope & Done };
+  "PUT /topics/:topic/subscriptions/:id": { path: { topic: string; id: string }; params: { raw?: boolean; filter?: string; filter_body?: boolean; dead_letter?: string; unset?: string }; reply: Envelope & Done };
   "DELETE /topics/:topic/subscriptions/:id": { path: { topic: string; id: string }; params: Record<never, never>; reply: Envelope & Done };
   "DELETE /topics/:topic": { path: { topic: string }; params: { with_archive?: boolean }; reply: Envelope & Done };
   "GET /identities": { path: Record<never, never>; params: Record<never, never>; reply: Envelope & Identities };
@@ -296,8 +297,8 @@ export const commands = {
   "POST /deliveries/:name/rewind": "weirctl delivery rewind {name}",
   "POST /deliveries/:name/redrive": "weirctl delivery redrive {name}",
   "DELETE /deliveries/:name": "weirctl delivery delete {name}",
-  "POST /targets": "AWS_ACCESS_KEY_ID={access_key_id} AWS_SECRET_ACCESS_KEY={secret_access_key} WEIR_ENDPOINT_KEY={password} weirctl delivery target create {name}",
-  "PUT /targets/:name": "AWS_ACCESS_KEY_ID={access_key_id} AWS_SECRET_ACCESS_KEY={secret_access_key} WEIR_ENDPOINT_KEY={password} weirctl delivery target update {name}",
+  "POST /targets": "AWS_ACCESS_KEY_ID={access_key_id} AWS_SECRET_ACCESS_KEY={secret_access_key} WEIR_ENDPOINT_KEY={password} weirctl delivery target create {name} <{ca}",
+  "PUT /targets/:name": "AWS_ACCESS_KEY_ID={access_key_id} AWS_SECRET_ACCESS_KEY={secret_access_key} WEIR_ENDPOINT_KEY={password} weirctl delivery target update {name} <{ca}",
   "DELETE /targets/:name": "weirctl delivery target delete {name}",
   "POST /sql/apps": "weirctl sql create {name} - <{sql}",
   "PUT /sql/apps/:name": "weirctl sql update {name} - <{sql}",
@@ -308,7 +309,7 @@ export const commands = {
   "POST /rejected/dismiss": "weir rejected dismiss",
   "POST /queues": "weir queue create {name}",
   "PUT /queues/:queue": "weir queue update {queue}",
-  "POST /queues/:queue/redrive": "weir queue redrive {queue} --no-wait",
+  "POST /queues/:queue/redrive": "weir queue redrive {queue}",
   "DELETE /queues/:queue/redrive": "weir queue redrive {queue} --cancel",
   "POST /queues/:queue/replay": "weir queue replay {queue}",
   "POST /queues/:queue/purge": "weir queue purge {queue}",
@@ -316,6 +317,7 @@ export const commands = {
   "POST /topics/:topic/replay": "weirctl topic replay {topic} {subscription}",
   "POST /topics": "weir topic create {name}",
   "POST /topics/:topic/subscriptions": "weir topic subscribe {topic} {endpoint}",
+  "PUT /topics/:topic/subscriptions/:id": "weir topic update-subscription {topic} {id}",
   "DELETE /topics/:topic/subscriptions/:id": "weir topic unsubscribe {topic} {id}",
   "DELETE /topics/:topic": "weir topic delete {topic}",
   "POST /identities/:who/allow": "weirctl iam allow {who} {verb} {resource}",

@@ -1,13 +1,13 @@
-import { type FormEvent, type ReactNode, useState } from "react";
+import { type FormEvent, type ReactNode, useEffect, useState } from "react";
 import { flushSync } from "react-dom";
 import { type Args, call, localError, type Reply, type Result, type Route } from "@/api/client";
-import { commandFor } from "@/api/command";
+import { commandFor, inFormsWords } from "@/api/command";
 import { permissionFor, useObstacle } from "@/api/permissions";
 import type { Done } from "@/api/types";
 import { changes } from "@/api/useApi";
 import { useDebounced } from "@/lib/hooks";
 import { createStore } from "@/lib/store";
-import { sentence } from "@/lib/text";
+import { sentence, visible } from "@/lib/text";
 import { Button, type ButtonProps } from "./Button";
 import { Command } from "./Copy";
 import { Field, type Form, useForm } from "./Field";
@@ -105,6 +105,28 @@ type FormProps<R extends Route, Name extends string> = Props<R, Name> & {
   onClose(): void;
 };
 
+/** What a command would ask on a terminal (apps/cli/common/confirm.h). */
+interface Question {
+  question: string;
+  effects: string;
+}
+
+const questionOf = (reply?: object) => {
+  const result = (reply as Partial<Done> | undefined)?.result as Partial<Question> | undefined;
+  return result?.question === undefined ? undefined : (result as Question);
+};
+
+/** The question of a deletion, with what it would destroy or break. Null while it loads. */
+function useDeletion<R extends Route>(route: R, args: Args<R>, applies: boolean) {
+  const [reply, setReply] = useState<Result<R>>();
+  const [first] = useState(args);
+  useEffect(() => {
+    if (applies) call(route, { ...first, ask: "only" }).then(setReply);
+  }, [route, first, applies]);
+  if (applies && !reply) return null;
+  return reply?.error ? { question: "What this affects is not known.", effects: "" } : questionOf(reply?.data);
+}
+
 function ActionForm<R extends Route, Name extends string>(props: FormProps<R, Name>) {
   const { title, verb = title.split(" ")[0], route, confirm, result, children, onClose } = props;
   const form = useForm(props.initial);
@@ -114,12 +136,17 @@ function ActionForm<R extends Route, Name extends string>(props: FormProps<R, Na
   const args = props.args(form.values, form.id);
   const command = props.command?.(form.values, form.id) ?? commandFor(route, args);
   const obstacle = useObstacle(useDebounced(permissionFor(route, args))) ?? props.check?.(form.values);
-  const blocked = busy || Boolean(obstacle) || typed !== (confirm ?? "");
+  const isCommand = Boolean(commandFor(route, args));
+  const deletion = useDeletion(route, args, isCommand && Boolean(confirm) && /^DELETE |purge$/.test(route));
+  const [asked, setAsked] = useState<Question & { id: string }>();
+  const isAsked = asked?.id === form.id;
+  const question = isAsked ? asked : deletion;
+  const blocked = busy || deletion === null || Boolean(obstacle) || typed !== (confirm ?? "");
 
   const send = async (): Promise<Result<R>> => {
     const isCurrent = await props.isCurrent?.(form.values).catch((error: Error) => error);
     if (isCurrent instanceof Error) return { error: localError("failed", isCurrent.message) };
-    if (isCurrent !== false) return call(route, args);
+    if (isCurrent !== false) return call(route, isCommand && !confirm && !isAsked ? { ...args, ask: "first" } : args);
     changes.set(changes.get() + 1);
     return { error: localError("conflict", `Nothing was saved, because ${props.outdated ?? OUTDATED}`) };
   };
@@ -131,7 +158,11 @@ function ActionForm<R extends Route, Name extends string>(props: FormProps<R, Na
     setBusy(true);
     const reply = await send();
     setBusy(false);
-    setOutcome(reply);
+    const next = questionOf(reply.data);
+    if (reply.error) reply.error = { ...reply.error, message: inFormsWords(reply.error.message, route, element) };
+    setOutcome(next ? undefined : reply);
+    if (next && !element.isConnected) lastReceipt.set({ text: `${title}: nothing was changed.`, failed: true });
+    if (next) return setAsked({ ...next, id: form.id });
     if (reply.error && !element.isConnected)
       lastReceipt.set({ text: `${title}: ${reply.error.message}`, failed: true });
     if (reply.error) return;
@@ -162,6 +193,12 @@ function ActionForm<R extends Route, Name extends string>(props: FormProps<R, Na
   return (
     <form className="stack" onSubmit={onSubmit}>
       {typeof children === "function" ? children(form) : children}
+      {question?.question && (
+        <Notice tone="warning" role="alert">
+          <b>{visible(question.question)}</b>
+          {question.effects.split("\n").map((line) => line && <p key={line}>{visible(line)}</p>)}
+        </Notice>
+      )}
       {confirm && <Field label={`Type ${confirm} to confirm`} value={typed} onChange={setTyped} />}
       {command && (
         <div className="field">
@@ -175,8 +212,13 @@ function ActionForm<R extends Route, Name extends string>(props: FormProps<R, Na
         <Button disabled={busy} onClick={onClose}>
           Cancel
         </Button>
-        <Button type="submit" kind={confirm ? "danger" : "primary"} icon={busy ? "busy" : undefined} disabled={blocked}>
-          {verb}
+        <Button
+          type="submit"
+          kind={confirm || isAsked ? "danger" : "primary"}
+          icon={busy ? "busy" : undefined}
+          disabled={blocked}
+        >
+          {isAsked ? `Yes, ${verb?.toLowerCase()}` : verb}
         </Button>
       </div>
     </form>

@@ -6,6 +6,8 @@ import { Icon } from "./Icon";
 export interface Binding {
   value: string;
   onChange(value: string): void;
+  /** By this, an error finds the label of its field. */
+  "data-name"?: string;
 }
 
 export interface Form<Name extends string> {
@@ -26,6 +28,7 @@ export function useForm<Name extends string>(initial: Record<Name, string>): For
     ...state,
     bind: (name) => ({
       value: state.values[name],
+      "data-name": name,
       onChange: (value) => setState(({ values }) => withId({ ...values, [name]: value })),
     }),
   };

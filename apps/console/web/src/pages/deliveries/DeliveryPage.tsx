@@ -19,7 +19,6 @@ function Actions({ delivery }: { delivery: Delivery }) {
   const { name, state } = delivery;
   const titled = (label: string) => ({ label, title: `${label} ${name}` });
   const args = () => ({ name });
-  const waiting = reported(delivery, "behind_records");
   return (
     <>
       <Action {...titled("Test")} route="POST /deliveries/:name/test" args={args} result={showOutput}>
@@ -32,20 +31,22 @@ function Actions({ delivery }: { delivery: Delivery }) {
           <p>Records wait at the source for as long as it retains them.</p>
         </Action>
       )}
-      <Action
-        {...titled("Rewind")}
-        route="POST /deliveries/:name/rewind"
-        initial={{ from: "" }}
-        args={({ from }) => ({ name, from: clock.absolute(from) })}
-        confirm={name}
-      >
-        {({ bind }) => (
-          <>
-            <p>An earlier position delivers records again. A later one skips them.</p>
-            <Field label="Continue from" required hint={POSITION_HINT} {...bind("from")} />
-          </>
-        )}
-      </Action>
+      {!delivery.definition.from_queue && (
+        <Action
+          {...titled("Rewind")}
+          route="POST /deliveries/:name/rewind"
+          initial={{ from: "" }}
+          args={({ from }) => ({ name, from: clock.absolute(from) })}
+          confirm={name}
+        >
+          {({ bind }) => (
+            <>
+              <p>An earlier position delivers records again. A later one skips them.</p>
+              <Field label="Continue from" required hint={POSITION_HINT} {...bind("from")} />
+            </>
+          )}
+        </Action>
+      )}
       <Action
         {...titled("Redrive")}
         route="POST /deliveries/:name/redrive"
@@ -63,12 +64,7 @@ function Actions({ delivery }: { delivery: Delivery }) {
         args={args}
         confirm={name}
         onDone={() => navigate("/deliveries")}
-      >
-        <p>
-          This deletes the delivery and its position. What it has delivered stays.{" "}
-          {waiting ? <b>{plural(waiting, "record")} will not be delivered.</b> : null}
-        </p>
-      </Action>
+      />
     </>
   );
 }

@@ -1,3 +1,4 @@
+import type { ComponentProps } from "react";
 import { read } from "@/api/client";
 import type { Target } from "@/api/types";
 import { contains } from "@/lib/json";
@@ -5,6 +6,7 @@ import { Action } from "@/ui/Action";
 import { Field, type Form } from "@/ui/Field";
 import { Empty } from "@/ui/Layout";
 import { type Column, Table } from "@/ui/Table";
+import type { Values } from "./Options";
 
 const TYPES: Record<string, string> = {
   folder: "Directory",
@@ -12,6 +14,9 @@ const TYPES: Record<string, string> = {
   postgres: "PostgreSQL",
   redshift: "Redshift",
   iceberg: "Iceberg catalog",
+  weir: "Another Weir cluster",
+  queue: "Queue",
+  topic: "Topic",
   search: "Elasticsearch or OpenSearch",
   splunk: "Splunk",
   http: "HTTP endpoint",
@@ -21,170 +26,108 @@ const TYPES: Record<string, string> = {
 
 export const typeOf = ({ target }: Target) => target.type ?? "folder";
 
-const BLANK = {
-  name: "",
-  type: "folder",
-  location: "",
-  region: "",
-  addressing: "",
-  user: "",
-  secret: "",
-  store: "",
-  warehouse: "",
-  tables: "",
-  sse: "none",
-  sse_kms_key_id: "",
-  connections: "",
-  auth: "",
-  oauth_url: "",
-  oauth_scope: "",
-  signing_name: "",
+type Row = Pick<
+  ComponentProps<typeof Field>,
+  "label" | "hint" | "placeholder" | "required" | "options" | "type" | "rows"
+>;
+
+const ADDRESSES: Record<string, Row> = {
+  folder: { label: "Path", hint: "On the machines of the delivery workers" },
+  iceberg: { label: "URL or path", hint: "A REST catalog, or a directory of the delivery workers" },
+  weir: { label: "Controllers", placeholder: "HOST:PORT,HOST:PORT" },
+  queue: { label: "Queue" },
+  topic: { label: "Topic" },
 };
-const WITH_USER = ["postgres", "redshift", "search", "registry"];
-const DATABASES = ["postgres", "redshift"];
-const ENCRYPTIONS = {
-  none: "The bucket's default",
-  AES256: "SSE-S3",
-  "aws:kms": "SSE-KMS",
-  "aws:kms:dsse": "DSSE-KMS",
-};
+const ENCRYPTIONS = { "": "The bucket's default", AES256: "SSE-S3", "aws:kms": "SSE-KMS", "aws:kms:dsse": "DSSE-KMS" };
 const AUTHENTICATIONS = { "": "None", bearer: "Bearer token", oauth2: "OAuth2", sigv4: "AWS Signature Version 4" };
+const LOGINS: Record<string, string[]> = {
+  weir: ["Access key ID", "Secret access key"],
+  oauth2: ["Client ID", "Client secret"],
+  bearer: ["", "Token"],
+};
+const SECRET = { type: "password", hint: "Can be replaced, but never read" };
 
-const usesKms = (sse: string) => sse.startsWith("aws:kms");
-const isDirectory = (location: string) => location.startsWith("/");
+/** The fields that apply, by parameter, as in apps/cli/delivery/target_options.c. No others are sent. */
+function rowsOf(values: Values): [string, Row][] {
+  const { type = "", region, worker_credentials, sse, iceberg } = values;
+  const is = (...types: string[]) => types.includes(type);
+  const isRest = is("iceberg") && !iceberg?.startsWith("/");
+  const auth = isRest && values.auth;
+  const isServer = isRest || !is("folder", "iceberg", "queue", "topic");
+  const signs = is("s3") || (is("search", "registry") && Boolean(region));
+  const mayBorrow = signs && !is("search");
+  const hasKeys = signs && !(mayBorrow && worker_credentials);
+  const hasSecret = isRest ? auth === "bearer" || auth === "oauth2" : isServer && !signs;
+  const [user = "User", secret = "Password or token"] = LOGINS[auth || type] ?? [];
+  const rows: Record<string, Row | false | undefined> = {
+    [type]: { label: "URL", required: true, ...ADDRESSES[type] },
+    region: is("s3", "search", "registry") && { label: "Region", placeholder: is("s3") ? "us-east-1" : "only for AWS" },
+    path_style: is("s3") && { label: "Bucket name", options: { "": "In the host name", true: "In the path" } },
+    sse: is("s3") && { label: "Encryption", options: ENCRYPTIONS },
+    sse_kms_key_id: is("s3") && sse?.startsWith("aws:kms") && { label: "KMS key" },
+    max_connections: is("postgres", "redshift") && {
+      label: "Connections of each worker",
+      type: "number",
+      placeholder: "8",
+    },
+    store: isRest && { label: "Store", required: true, hint: "The target that has the tables' files" },
+    warehouse: isRest && { label: "Warehouse" },
+    location: isRest && { label: "Location of new tables", placeholder: "the catalog decides" },
+    auth: isRest && { label: "Authentication", options: AUTHENTICATIONS },
+    signing_name: auth === "sigv4" && { label: "Signing name", required: true, hint: "Such as glue or s3tables" },
+    oauth_url: auth === "oauth2" && { label: "Token endpoint", placeholder: "the catalog's" },
+    oauth_scope: auth === "oauth2" && { label: "Scope", placeholder: "catalog" },
+    worker_credentials: mayBorrow && {
+      label: "Credentials",
+      options: { "": "An access key", true: "The workers' own" },
+    },
+    access_key_id: hasKeys && { label: "Access key ID" },
+    secret_access_key: hasKeys && { label: "Secret access key", ...SECRET },
+    user: hasSecret && auth !== "bearer" && !is("http", "splunk") && { label: user },
+    password: hasSecret && { label: secret, ...SECRET },
+    ca_file: isServer && { label: "CA certificate", rows: 2, required: is("weir"), placeholder: "in PEM form" },
+  };
+  return Object.entries(rows).flatMap(([name, row]) => (row ? [[name, row] as [string, Row]] : []));
+}
 
-function restCatalogArgs(values: typeof BLANK) {
-  const { store, warehouse, auth, user, secret, oauth_url, oauth_scope, signing_name } = values;
+/** An update keeps all that it is not given, so it names the options whose fields were emptied. */
+function argsOf(values: Values, before?: Values) {
+  const names = rowsOf(values).map(([name]) => name);
+  const typed = (name: string, text = "") =>
+    name === "max_connections" ? Number(text) : /^(path_style|worker_cred)/.test(name) || text;
+  const { ca_file: ca, ...given } = Object.fromEntries(
+    names.filter((name) => values[name]).map((name) => [name, typed(name, values[name])]),
+  );
+  const emptied = names.filter((name) => before?.[name] && !values[name] && name !== "access_key_id");
   return {
-    store,
-    warehouse,
-    location: values.tables,
-    auth,
-    ...(auth === "bearer" && { password: secret }),
-    ...(auth === "oauth2" && { user, password: secret, oauth_url, oauth_scope }),
-    ...(auth === "sigv4" && { signing_name }),
+    name: values.name ?? "",
+    ...given,
+    ...(ca && ca !== before?.ca_file ? ({ ca_file: "-", ca: String(ca) } as const) : {}),
+    ...(before && { unset: emptied.join(",").replaceAll("_", "-") }),
   };
 }
 
-function argsOf(values: typeof BLANK) {
-  const { name, type, location, region, addressing, user, secret, sse, sse_kms_key_id, connections } = values;
-  if (type === "iceberg") return { name, iceberg: location, ...(!isDirectory(location) && restCatalogArgs(values)) };
-  if (type === "folder") return { name, folder: location };
-  if (type === "s3")
-    return {
-      name,
-      s3: location,
-      region,
-      path_style: Boolean(addressing),
-      sse,
-      ...(usesKms(sse) && { sse_kms_key_id }),
-      access_key_id: user,
-      secret_access_key: secret,
-    };
-  return {
-    name,
-    [type]: location,
-    user: WITH_USER.includes(type) ? user : "",
-    password: secret,
-    ...(DATABASES.includes(type) && connections && { max_connections: Number(connections) }),
-  };
-}
-
-type FormProps = { form: Form<keyof typeof BLANK> };
-
-function SecretField({ form, label }: FormProps & { label: string }) {
-  return (
+function Fields({ form: { values, bind } }: { form: Form<string> }) {
+  const fields = rowsOf(values).map(([name, row]) => (
     <Field
-      label={label}
-      type="password"
-      autoComplete="new-password"
-      hint="Can be replaced, but never read"
-      {...form.bind("secret")}
+      key={name}
+      autoComplete={row.type === "password" ? "new-password" : "off"}
+      {...row}
+      {...bind(name)}
+      value={values[name] ?? ""}
     />
-  );
-}
-
-function RestCatalogFields({ form }: FormProps) {
-  const { values, bind } = form;
-  return (
-    <>
-      <div className="fields">
-        <Field label="Store" required hint="The target that has the tables' files" {...bind("store")} />
-        <Field label="Warehouse" {...bind("warehouse")} />
-      </div>
-      <Field label="Location of new tables" placeholder="the catalog decides" {...bind("tables")} />
-      <Field label="Authentication" options={AUTHENTICATIONS} {...bind("auth")} />
-      {values.auth === "bearer" && <SecretField form={form} label="Token" />}
-      {values.auth === "sigv4" && (
-        <Field label="Signing name" required hint="Such as glue or s3tables" {...bind("signing_name")} />
-      )}
-      {values.auth === "oauth2" && (
-        <>
-          <div className="fields">
-            <Field label="Client ID" required {...bind("user")} />
-            <SecretField form={form} label="Client secret" />
-          </div>
-          <div className="fields">
-            <Field label="Token endpoint" placeholder="the catalog's" {...bind("oauth_url")} />
-            <Field label="Scope" placeholder="catalog" {...bind("oauth_scope")} />
-          </div>
-        </>
-      )}
-    </>
-  );
-}
-
-function Fields({ form }: FormProps) {
-  const { bind } = form;
-  const { type, location } = form.values;
-  if (type === "iceberg")
-    return (
-      <>
-        <Field
-          label="URL or path"
-          required
-          hint="A REST catalog, or a directory of the delivery workers"
-          {...bind("location")}
-        />
-        {!isDirectory(location) && <RestCatalogFields form={form} />}
-      </>
-    );
-  if (type === "folder")
-    return <Field label="Path" required hint="On the machines of the delivery workers" {...bind("location")} />;
-  const s3 = type === "s3";
-  return (
-    <>
-      <Field label="URL" required {...bind("location")} />
-      {s3 && (
-        <div className="fields">
-          <Field label="Region" placeholder="us-east-1" {...bind("region")} />
-          <Field
-            label="Bucket name"
-            options={{ "": "In the host name", path: "In the path" }}
-            {...bind("addressing")}
-          />
-        </div>
-      )}
-      {s3 && (
-        <div className="fields">
-          <Field label="Encryption" options={ENCRYPTIONS} {...bind("sse")} />
-          {usesKms(form.values.sse) && <Field label="KMS key" {...bind("sse_kms_key_id")} />}
-        </div>
-      )}
-      {DATABASES.includes(type) && (
-        <Field label="Connections of each worker" type="number" placeholder="8" {...bind("connections")} />
-      )}
-      <div className="fields">
-        {(s3 || WITH_USER.includes(type)) && <Field label={s3 ? "Access key ID" : "User"} {...bind("user")} />}
-        <SecretField form={form} label={s3 ? "Secret access key" : "Password or token"} />
-      </div>
-    </>
-  );
+  ));
+  return <div className="stack">{fields}</div>;
 }
 
 export function CreateTarget() {
   return (
-    <Action label="Create target" route="POST /targets" initial={BLANK} args={argsOf}>
+    <Action
+      label="Create target"
+      route="POST /targets"
+      initial={{ name: "", type: "folder" } as Values}
+      args={(values) => argsOf(values)}
+    >
       {(form) => (
         <>
           <div className="fields">
@@ -198,57 +141,26 @@ export function CreateTarget() {
   );
 }
 
-/** The options whose fields were emptied. An update keeps all that it is not given. */
-function unsetBy(before: typeof BLANK, after: typeof BLANK, { target }: Target) {
-  const options = {
-    region: "region",
-    addressing: "path-style",
-    warehouse: "warehouse",
-    tables: "location",
-    sse_kms_key_id: "sse-kms-key-id",
-    connections: "max-connections",
-    auth: "auth",
-    oauth_url: "oauth-url",
-    oauth_scope: "oauth-scope",
-    user: "user",
-  };
-  const fields = Object.keys(options) as (keyof typeof options)[];
-  const emptied = fields.filter((field) => before[field] && !after[field]).map((field) => options[field]);
-  const hasOwnKeys = target.worker_credentials && after.secret;
-  return [...emptied, ...(hasOwnKeys ? ["worker-credentials"] : [])].join(",");
-}
-
 function TargetActions({ row }: { row: Target }) {
   const { name, target } = row;
-  const isSignedEndpoint = typeOf(row) !== "s3" && Boolean(target.region);
-  const initial = {
-    ...BLANK,
+  const stored = {
+    ...target,
     name,
     type: typeOf(row),
-    location: target.url ?? target.path ?? "",
-    region: target.region ?? "",
-    addressing: target.path_style ? "path" : "",
-    user: isSignedEndpoint ? "" : (target.access_key ?? ""),
-    store: target.store ?? "",
-    warehouse: target.warehouse ?? "",
-    tables: target.location ?? "",
-    sse: target.sse ?? "none",
-    sse_kms_key_id: target.sse_kms_key ?? "",
-    connections: String(target.max_connections ?? ""),
-    auth: target.auth ?? "",
-    oauth_url: target.oauth_url ?? "",
-    oauth_scope: target.oauth_scope ?? "",
-    signing_name: target.signing_name ?? "",
+    [typeOf(row)]: target.url ?? target.path,
+    [target.region ? "access_key_id" : "user"]: target.access_key,
+    sse_kms_key_id: target.sse_kms_key,
+    ca_file: target.authority,
   };
+  const initial: Values = Object.fromEntries(Object.entries(stored).map(([key, value]) => [key, String(value || "")]));
+  const action = (label: string) => ({ label, kind: "quiet", title: `${label} ${name}` }) as const;
   return (
     <>
       <Action
-        label="Replace"
-        kind="quiet"
-        title={`Replace ${name}`}
+        {...action("Replace")}
         route="PUT /targets/:name"
         initial={initial}
-        args={(values) => ({ ...argsOf(values), unset: unsetBy(initial, values, row) })}
+        args={(values) => argsOf(values, initial)}
         isCurrent={async () => contains((await read("GET /targets", {})).targets, row)}
       >
         {(form) => (
@@ -258,14 +170,7 @@ function TargetActions({ row }: { row: Target }) {
           </>
         )}
       </Action>
-      <Action
-        label="Delete"
-        kind="quiet"
-        title={`Delete ${name}`}
-        route="DELETE /targets/:name"
-        args={() => ({ name })}
-        confirm={name}
-      >
+      <Action {...action("Delete")} route="DELETE /targets/:name" args={() => ({ name })} confirm={name}>
         <p>This deletes its address and secret. What was delivered there stays.</p>
       </Action>
     </>

@@ -60,6 +60,7 @@ function LastRedrive({
       <Facts
         facts={{
           State: humanize(last.state),
+          Reason: last.reason ? sentence(last.reason) : false,
           Started: <Ago ms={last.started_ms} />,
           Moved: count(last.moved),
           To: last.destination || "Their source queues",
@@ -122,7 +123,7 @@ export function QueuePage({ name }: { name: string }) {
     <>
       {(queue.kind === "stream" || sources?.length !== 0 || queue.redrives.length > 0) && <Redrive queue={queue} />}
       {queue.kind !== "stream" && <RejectedLink of="queue" name={name} />}
-      <Replay queue={queue} />
+      {queue.kind !== "stream" && <Replay queue={queue} />}
       <PurgeAndDelete queue={queue} />
       {queue.kind !== "stream" && <Send queue={queue} />}
     </>

@@ -1,6 +1,6 @@
 import type { Queue } from "@/api/types";
 import { ONCE, useApi } from "@/api/useApi";
-import { plural, sum } from "@/lib/format";
+import { plural } from "@/lib/format";
 import { useDebounced } from "@/lib/hooks";
 import { here, navigate } from "@/lib/router";
 import { sentence, shell, visible } from "@/lib/text";
@@ -56,7 +56,8 @@ export function Send({ queue: { name: queue, kind } }: Props) {
   );
 }
 
-export function Redrive({ queue: { name: queue, redrives } }: Props) {
+export function Redrive({ queue: { name: queue, kind, redrives } }: Props) {
+  const isTask = kind !== "stream";
   if (redrives[0]?.state === "RUNNING")
     return <Action label="Stop redrive" route="DELETE /queues/:queue/redrive" args={() => ({ queue })} />;
   return (
@@ -65,22 +66,24 @@ export function Redrive({ queue: { name: queue, redrives } }: Props) {
       title={`Redrive ${queue}`}
       route="POST /queues/:queue/redrive"
       initial={{ to: "", rate: "" }}
-      args={({ to, rate }) => ({ queue, to, rate: optionalNumber(rate) })}
+      args={({ to, rate }) => ({ queue, to, rate: optionalNumber(rate), no_wait: isTask })}
     >
       {({ bind }) => (
         <>
-          <p>Moves the dead letters in this queue back, to be received again.</p>
-          <div className="fields">
-            <Field label="To queue" placeholder="where each came from" {...bind("to")} />
-            <Field
-              label="Messages per second"
-              type="number"
-              min={1}
-              max={500}
-              placeholder="no limit"
-              {...bind("rate")}
-            />
-          </div>
+          <p>Moves all dead letters of this queue back, whatever the list's filter shows.</p>
+          {isTask && (
+            <div className="fields">
+              <Field label="To queue" placeholder="where each came from" {...bind("to")} />
+              <Field
+                label="Messages per second"
+                type="number"
+                min={1}
+                max={500}
+                placeholder="no limit"
+                {...bind("rate")}
+              />
+            </div>
+          )}
         </>
       )}
     </Action>
@@ -137,20 +140,12 @@ export function Replay({ queue: { name: queue } }: Props) {
   );
 }
 
-export function PurgeAndDelete({ queue: row }: Props) {
-  const queue = row.name;
-  const inexact = row.visible_is_upper_bound || row.counts_are_estimates;
-  const total = inexact ? null : sum([row.visible, row.in_flight, row.delayed, row.dead]);
-  const messages = <b>{total === null ? "all its messages" : plural(total, "message")}</b>;
+export function PurgeAndDelete({ queue: { name: queue, kind } }: Props) {
   const action = (label: string) => ({ label, title: `${label} ${queue}`, args: () => ({ queue }), confirm: queue });
   return (
     <>
-      <Action {...action("Purge")} route="POST /queues/:queue/purge">
-        <p>This deletes {messages}. The queue stays.</p>
-      </Action>
-      <Action {...action("Delete")} route="DELETE /queues/:queue" onDone={() => navigate("/queues")}>
-        <p>This deletes the queue and {messages}.</p>
-      </Action>
+      {kind !== "stream" && <Action {...action("Purge")} route="POST /queues/:queue/purge" />}
+      <Action {...action("Delete")} route="DELETE /queues/:queue" onDone={() => navigate("/queues")} />
     </>
   );
 }

@@ -9,22 +9,33 @@ import { Link } from "@/ui/Link";
 
 const BLANK = { visibility: "", retention: "", delay: "", dead_letter: "", receives: "" };
 
-/** `blank` says what an empty field means. */
-function Fields({ bind, blank }: Pick<Form<keyof typeof BLANK>, "bind"> & { blank?: string }) {
+const UNITS = "Such as 90s, 5m or 4d";
+
+/** `blank` says what an empty field means. A queue over a stream has the stream's retention, and its own dead letters. */
+function Fields({ bind, name, blank }: Pick<Form<keyof typeof BLANK>, "bind"> & { name: string; blank?: string }) {
+  const isPlain = !name.includes("/");
   return (
     <>
       <div className="fields">
-        <Field label="Visibility timeout" placeholder={blank ?? "30s"} {...bind("visibility")} />
-        <Field label="Retention" placeholder={blank ?? "4d"} {...bind("retention")} />
-        <Field label="Delay" placeholder={blank ?? "0s"} {...bind("delay")} />
+        <Field label="Visibility timeout" hint={UNITS} placeholder={blank ?? "30s"} {...bind("visibility")} />
+        {isPlain && (
+          <Field label="Retention" hint="A bare number is seconds" placeholder={blank ?? "4d"} {...bind("retention")} />
+        )}
+        {isPlain && <Field label="Delay" placeholder={blank ?? "0s"} {...bind("delay")} />}
       </div>
       <div className="fields">
-        <Field label="Dead-letter queue" placeholder={blank ?? "none"} {...bind("dead_letter")} />
+        {isPlain && <Field label="Dead-letter queue" placeholder={blank ?? "none"} {...bind("dead_letter")} />}
         <Field label="After how many receives" type="number" min={1} placeholder={blank} {...bind("receives")} />
       </div>
     </>
   );
 }
+
+const argsOf = (name: string, { visibility, receives, retention, delay, dead_letter }: typeof BLANK) => ({
+  visibility,
+  receives: optionalNumber(receives),
+  ...(!name.includes("/") && { retention, delay, dead_letter }),
+});
 
 export function CreateQueue() {
   return (
@@ -34,10 +45,10 @@ export function CreateQueue() {
       icon="plus"
       route="POST /queues"
       initial={{ name: "", ...BLANK }}
-      args={(values) => ({ ...values, receives: optionalNumber(values.receives) })}
+      args={(values) => ({ name: values.name, ...argsOf(values.name, values) })}
       onDone={({ name }) => navigate(pageOf("queue", name))}
     >
-      {({ bind }) => (
+      {({ bind, values }) => (
         <>
           <Field
             label="Name"
@@ -45,7 +56,7 @@ export function CreateQueue() {
             hint="NAME, NAME.fifo, or STREAM/NAME for a queue over a stream"
             {...bind("name")}
           />
-          <Fields bind={bind} />
+          <Fields bind={bind} name={values.name} />
         </>
       )}
     </Action>
@@ -62,9 +73,9 @@ export function QueueSettings({ queue }: { queue: Queue }) {
       title={`Change ${queue.name}`}
       route="PUT /queues/:queue"
       initial={BLANK}
-      args={(values) => ({ queue: queue.name, ...values, receives: optionalNumber(values.receives) })}
+      args={(values) => ({ queue: queue.name, ...argsOf(queue.name, values) })}
     >
-      {({ bind }) => <Fields bind={bind} blank="unchanged" />}
+      {({ bind }) => <Fields bind={bind} name={queue.name} blank="unchanged" />}
     </Action>
   );
   return (

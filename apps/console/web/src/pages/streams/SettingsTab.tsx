@@ -1,9 +1,8 @@
 import type { ReactNode } from "react";
 import { type SettingRow, type Stream, streamSettings, type Tag } from "@/api/types";
 import { SLOW, useApi } from "@/api/useApi";
-import { bytes, duration, isKnown, plural } from "@/lib/format";
+import { bytes, duration, plural } from "@/lib/format";
 import { navigate } from "@/lib/router";
-import { list } from "@/lib/text";
 import { lossText } from "@/pages/cluster/ArchiveCard";
 import { Action } from "@/ui/Action";
 import { Copy } from "@/ui/Copy";
@@ -45,7 +44,7 @@ function Row({ stream: { name: stream, settings }, row }: Props & { row: Setting
         check={({ value }) => (row.name === "retention" ? checkRetention({ retention: value }) : undefined)}
         args={({ value }) => ({ stream, [parameterOf(row)]: value || row.fallback })}
       >
-        {({ bind }) => <SettingField row={row} required={row.deletes} {...bind("value")} />}
+        {({ bind }) => <SettingField row={row} required={row.deletes} {...bind("value")} data-name={row.name} />}
       </Action>
     </Setting>
   );
@@ -152,11 +151,7 @@ function Tags({ stream: { name: stream, tags } }: Props) {
   );
 }
 
-function Delete({ stream: { name: stream, records, consumers, deliveries } }: Props) {
-  const readers = [
-    consumers ? plural(consumers, "consumer") : "",
-    deliveries?.length ? plural(deliveries.length, "delivery", "deliveries") : "",
-  ].filter(Boolean);
+function Delete({ stream: { name: stream, records, consumers } }: Props) {
   return (
     <Setting label="Delete" value="Removes the stream and its records from all brokers.">
       <Action
@@ -168,14 +163,7 @@ function Delete({ stream: { name: stream, records, consumers, deliveries } }: Pr
         onDone={() => navigate("/streams")}
       >
         <p>
-          This deletes <b>{isKnown(records) ? plural(records, "record") : "all its records"}</b>. Without an archive,
-          that cannot be undone.
-          {readers.length > 0 && (
-            <>
-              {" "}
-              It is read by <b>{list(readers)}</b>.
-            </>
-          )}
+          It has <b>{plural(records, "record")}</b> and {plural(consumers, "consumer")}.
         </p>
       </Action>
     </Setting>

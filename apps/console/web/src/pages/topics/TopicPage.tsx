@@ -18,7 +18,7 @@ import { Code } from "@/ui/Payload";
 import { Notice, Status } from "@/ui/Status";
 import { type Column, Table } from "@/ui/Table";
 import { Ago } from "@/ui/Time";
-import { DeleteTopic, Subscribe, Unsubscribe } from "./actions";
+import { ChangeSubscription, DeleteTopic, Subscribe, Unsubscribe } from "./actions";
 import { endpointName, Publish } from "./Publish";
 
 function State({ of: { pending, replay, catching_up, last_error, behind_messages: behind } }: { of: Subscription }) {
@@ -95,6 +95,7 @@ function SubscriptionPanel({ topic, of, onClose }: { topic: string; of: Subscrip
         </Notice>
       )}
       <div className="row">
+        <ChangeSubscription topic={topic} of={of} />
         <Replay topic={topic} of={of} />
         <Unsubscribe topic={topic} of={of} />
       </div>

@@ -4,7 +4,7 @@ import { plural } from "@/lib/format";
 import { navigate } from "@/lib/router";
 import { visible } from "@/lib/text";
 import { Action, optionalNumber } from "@/ui/Action";
-import { Field } from "@/ui/Field";
+import { Field, type Form } from "@/ui/Field";
 import { endpointName } from "./Publish";
 
 export function CreateTopic() {
@@ -14,8 +14,8 @@ export function CreateTopic() {
       kind="primary"
       icon="plus"
       route="POST /topics"
-      initial={{ name: "", days: "" }}
-      args={({ name, days }) => ({ name, archive_days: optionalNumber(days) })}
+      initial={{ name: "", archive_days: "" }}
+      args={({ name, archive_days }) => ({ name, archive_days: optionalNumber(archive_days) })}
       onDone={({ name }) => navigate(pageOf("topic", name))}
     >
       {({ bind }) => (
@@ -28,7 +28,7 @@ export function CreateTopic() {
             max={365}
             placeholder="none"
             hint="For how long messages can be replayed."
-            {...bind("days")}
+            {...bind("archive_days")}
           />
         </>
       )}
@@ -36,42 +36,70 @@ export function CreateTopic() {
   );
 }
 
+const SETTINGS = { raw: "", filter: "", filter_body: "", dead_letter: "" };
+type Settings = typeof SETTINGS;
+
+function SettingFields({ form: { bind, values }, blank }: { form: Form<keyof Settings>; blank: string }) {
+  return (
+    <>
+      <div className="fields">
+        <Field label="Deliver" options={{ "": "In a JSON envelope", on: "Only the message" }} {...bind("raw")} />
+        <Field label="Dead-letter queue" placeholder={blank} {...bind("dead_letter")} />
+      </div>
+      <Field label="Filter policy" rows={3} placeholder="all messages" {...bind("filter")} />
+      {values.filter && (
+        <Field label="Filter on" options={{ "": "Attributes", on: "The body" }} {...bind("filter_body")} />
+      )}
+    </>
+  );
+}
+
+const settingsOf = ({ raw, filter, filter_body, dead_letter }: Settings) => ({
+  raw: Boolean(raw),
+  filter,
+  filter_body: Boolean(filter && filter_body),
+  dead_letter: dead_letter === "none" ? "" : dead_letter,
+});
+
 export function Subscribe({ topic: { name: topic } }: { topic: Topic }) {
   return (
     <Action
       label="Subscribe"
       title={`Subscribe to ${topic}`}
       route="POST /topics/:topic/subscriptions"
-      initial={{ endpoint: "", format: "envelope", filter: "", scope: "attributes", dead_letter: "" }}
-      args={({ format, scope, ...rest }) => ({
-        topic,
-        ...rest,
-        raw: format === "raw",
-        filter_body: Boolean(rest.filter) && scope === "body",
-      })}
+      initial={{ endpoint: "", ...SETTINGS }}
+      args={(values) => ({ topic, endpoint: values.endpoint, ...settingsOf(values) })}
     >
-      {({ bind, values }) => (
+      {(form) => (
         <>
           <Field
             label="Subscriber"
             required
             hint="A queue's name, a URL, function:NAME, stream:NAME or delivery:NAME"
-            {...bind("endpoint")}
+            {...form.bind("endpoint")}
           />
-          <div className="fields">
-            <Field
-              label="Deliver"
-              options={{ envelope: "In a JSON envelope", raw: "Only the message" }}
-              {...bind("format")}
-            />
-            <Field label="Dead-letter queue" placeholder="none" {...bind("dead_letter")} />
-          </div>
-          <Field label="Filter policy" rows={3} placeholder="all messages" {...bind("filter")} />
-          {values.filter && (
-            <Field label="Filter on" options={{ attributes: "Attributes", body: "The body" }} {...bind("scope")} />
-          )}
+          <SettingFields form={form} blank="none" />
         </>
       )}
+    </Action>
+  );
+}
+
+export function ChangeSubscription({ topic, of }: { topic: string; of: Subscription }) {
+  const on = (flag: boolean) => (flag ? "on" : "");
+  const args = (values: Settings) => {
+    const unset = [!values.raw && "raw", !values.filter && "filter", values.dead_letter === "none" && "dead-letter"];
+    return { topic, id: of.id, ...settingsOf(values), unset: unset.filter(Boolean).join(",") };
+  };
+  return (
+    <Action
+      label="Change"
+      title="Change the subscription"
+      route="PUT /topics/:topic/subscriptions/:id"
+      initial={{ ...SETTINGS, raw: on(of.raw), filter: of.filter ?? "", filter_body: on(of.filters_body) }}
+      args={args}
+    >
+      {(form) => <SettingFields form={form} blank="unchanged; or type none" />}
     </Action>
   );
 }
