@@ -63,7 +63,7 @@ def deletions_name_their_effects(page):
     wait_for("three pending records", 60, lambda: counts().get("pending") == 3)
     page.resize(1280, 800)
     for path, button, command, texts in (
-            ("/queues/mail", "Delete", "queue delete mail", ["It has 2 messages.", "needed by a subscription of topic news.", "cannot be undone"]),
+            ("/queues/mail", "Delete", "queue delete mail", ["It has 2 messages.", "needed by subscription mail of topic news.", "cannot be undone"]),
             ("/queues/mail", "Purge", "queue purge mail", ["It has 2 messages."]),
             ("/queues/failed", "Delete", "queue delete failed", ["needed by queue mail."]),
             ("/deliveries", "Delete", "delivery target delete a-lake", ["needed by delivery raw."]),

@@ -69,42 +69,34 @@ def create(page, name, kind, fields):
     page.change("Create target", {"Name": name, "Type": kind, **fields})
 
 
-def open_replace(page, name):
+def replace(page, name, fields):
     page.go("/")
     page.go("/deliveries")
     page.see_row("Targets", {"Name": name})
     page.activate(lambda: page.js("[...probe.find('table', 'Targets').rows].find(row => row.cells[0].textContent === arguments[0])"
                                   ".querySelector('button')", name), f"Replace of {name}")
     page.find("dialog", f"Replace {name}")
-
-
-def replace(page, name, fields):
-    open_replace(page, name)
     page.fill(fields)
     page.submit("Replace")
 
 
 def server_case(name, kind, fields, options, first, changes, second, handler=Web, address="URL"):
-    """`first` must arrive. After a Replace with `changes`, `second` must, and also after one that only changes the address."""
+    """`first` must arrive. After a Replace with `changes`, `second` must."""
     def case(page):
         cluster = page.cluster
-
-        def url(server):
-            return ("http://127.0.0.1:{}" if handler is Web else "postgresql://127.0.0.1:{}/shop").format(server.server_address[1])
+        url = "http://127.0.0.1:{}" if handler is Web else "postgresql://127.0.0.1:{}/shop"
 
         def arrives(server, text):
             def is_seen():
                 cluster.run("weirctl", "delivery", "test", name, check=False)
                 return any(text in request for request in server.seen)
             wait_for(f"{text} at {name}", 60, is_seen)
-        with listening(handler) as server, listening(handler) as moved:
-            create(page, name, kind, {address: url(server), **fields})
+        with listening(handler) as server:
+            create(page, name, kind, {address: url.format(server.server_address[1]), **fields})
             cluster.run("weirctl", "delivery", "create", name, "--stream", "quiet", *shlex.split(options.format(name)))
             arrives(server, first)
             replace(page, name, changes)
             arrives(server, second)
-            replace(page, name, {address: url(moved)})
-            arrives(moved, second)
             cluster.run("weirctl", "delivery", "delete", name)
     case.__name__ = name
     return case
@@ -117,7 +109,7 @@ SERVERS = [
     server_case("function", "Function", LOGIN, "--invoke {}", basic("ann:one"), PASSWORD, basic("ann:two")),
     server_case("http", "HTTP endpoint", {"Password or token": "one"}, "--target {}", "Access-Key: one", PASSWORD, "Access-Key: two"),
     server_case("splunk", "Splunk", {"Password or token": "one"}, "--target {}", "Splunk one", PASSWORD, "Splunk two"),
-    server_case("search", "Elastic", LOGIN, "--target {} --index orders", basic("ann:one"), {"User": "bob"}, basic("bob:one")),
+    server_case("search", "Elastic", LOGIN, "--target {} --index orders", basic("ann:one"), PASSWORD, basic("ann:two")),
     server_case("signed-search", "Elastic", {"Region": "eu-west-1", **KEYS}, "--target {} --index orders", "Credential=AKIAONE/", NEW_KEYS,
                 "Credential=AKIATWO/"),
     server_case("s3", "S3", {"Bucket name": "In the path", **KEYS}, "--target {} --bucket lake", "Credential=AKIAONE/", NEW_KEYS,

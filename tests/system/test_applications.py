@@ -213,7 +213,7 @@ def test_destructive_commands_ask_on_a_terminal(cluster):
                               (f"app reset {name} --from latest", "and 6 skipped"), (f"app remove-stream {name} {name}", "Delete the checkpoints"),
                               (f"app delete {name}", f"application {name}"), (f"consumer deregister {name} fan", f"fan of stream {name}"),
                               (f"queue update {name} --retention 60", "to 1m"), (f"queue delete {name}", "its messages"),
-                              (f"stream retention {name} 7", "from 24 h to 7 h"), (f"stream delete {name}", "its records")):
+                              (f"stream retention {name} 7", "from 24h to 7h"), (f"stream delete {name}", "its records")):
         words = ["weir" if command.startswith("queue") else "weirctl", *command.split()]
         code, shown = on_terminal(cluster, "n", *words)
         assert code == 1 and question in shown and "[y/N]" in shown and "nothing was changed" in shown, shown

@@ -212,6 +212,15 @@ def test_plan_reports_drift_and_apply_ends_it(files):
     assert files.export().endswith("queues:\n  @jobs:\n    visibility: 2m\n")
 
 
+def test_a_subscription_is_changed_in_place(files):
+    def text(settings):
+        return f"queues: ['@jobs', '@failed']\ntopics: {{'@news': {{subscriptions: {{'@jobs': {{{settings}}}}}}}}}"
+    for settings in ("filter: {a: [x]}", "filter: {a: {b: [x]}}, filter-body: true, raw: true, dead-letter: '@failed'",
+                     "filter: {a: [y]}, attribute: {WeirKeepUndelivered: 'false'}", "raw: true"):
+        files.apply(text(settings))
+        files.plan(text(settings), code=0)
+
+
 def test_nothing_is_deleted_or_lost_without_being_told(files):
     files.write(MINUTES, "minutes.sql")
     text = "prefix: '@'\nstreams: {'@orders': {retention: 7d}, '@sums': , '@old': }\nqueues: ['@jobs']\nsql: {'@minutes': {file: minutes.sql}}\n"

@@ -16,7 +16,7 @@ struct effects {
     const struct program *program;
     const char *name;
     char *text;
-    char last[WEIR_APP_NAME_BYTES + 300]; /* the last dependent */
+    char last[DEPENDENT_LABEL_BYTES]; /* the last dependent */
     unsigned dependents;
 };
 
@@ -30,16 +30,13 @@ struct effects {
     va_end(arguments);
 }
 
-static void effect_on_dependent(void *context, struct resource_name dependent,
-                                struct resource_name needed)
+static void effect_on_dependent(void *context, const struct dependent *dependent,
+                                const char *needed)
 {
     struct effects *effects = context;
-    char label[sizeof(effects->last)];
-    (void)snprintf(label, sizeof(label), "%s %s",
-                   strcmp(dependent.kind, "subscription") == 0 ? "a subscription of topic"
-                                                               : dependent.kind,
-                   dependent.name);
-    if (strcmp(needed.name, effects->name) != 0 || strcmp(label, effects->last) == 0) {
+    char label[DEPENDENT_LABEL_BYTES] = "";
+    if (strcmp(needed, effects->name) != 0 ||
+        strcmp(dependent_label(dependent, label), effects->last) == 0) {
         return;
     }
     memcpy(effects->last, label, sizeof(label));
@@ -50,7 +47,9 @@ static void effect_on_dependent(void *context, struct resource_name dependent,
 
 static void effect_on_dependents(struct effects *effects, const char *kind)
 {
-    bool is_complete = dependents_visit(effects->program, kind, effect_on_dependent, effects);
+    const struct dependents_search search = {effects->program, kind, .is_quick = true,
+                                             effect_on_dependent, effects};
+    bool is_complete = dependents_visit(&search, &(struct weir_error){0}) == WEIR_OK;
     if (effects->dependents > DEPENDENTS_NAMED_MAX) {
         effect_add(effects, " and %u more", effects->dependents - DEPENDENTS_NAMED_MAX);
     }

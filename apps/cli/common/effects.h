@@ -3,7 +3,7 @@
 
 #include "apps/cli/common/program.h"
 
-enum { EFFECTS_BYTES = 4096 };
+enum { EFFECTS_BYTES = 8192 };
 
 /* Writes sentences, each with a line end, or "" for a command of which its question says all. `name`
  * is the command's first argument. What cannot be read is left out, or is said to be unknown. */

@@ -122,9 +122,10 @@ static void print_settings(const struct weir_queue *queue)
         queue_print_field("key", "%s", settings->key);
     }
     if (queue->redrive_count > 0) {
-        queue_print_field("last redrive", "%s, %" PRIu64 " moved%s", queue->redrives[0].state,
-                          queue->redrives[0].moved,
-                          strcmp(queue->redrives[0].state, "FAILED") == 0 ? ": " QUEUE_REDRIVE_FAILURE : "");
+        queue_print_field(
+            "last redrive", "%s, %" PRIu64 " moved%s", queue->redrives[0].state,
+            queue->redrives[0].moved,
+            strcmp(queue->redrives[0].state, "FAILED") == 0 ? ": " QUEUE_REDRIVE_FAILURE : "");
     }
 }
 

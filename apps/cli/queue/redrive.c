@@ -51,11 +51,10 @@ static bool check_task(const struct program *program, const struct weir_queue *q
     }
     *moved = task->moved;
     if (strcmp(task->state, "FAILED") == 0) {
-        *code = program_fail(
-            program, WEIR_IO,
-            "the redrive failed after %" PRIu64
-            " messages: " QUEUE_REDRIVE_FAILURE " (choose one with --to)",
-            *moved);
+        *code = program_fail(program, WEIR_IO,
+                             "the redrive failed after %" PRIu64 " messages: " QUEUE_REDRIVE_FAILURE
+                             " (choose one with --to)",
+                             *moved);
     } else if (strcmp(task->state, "CANCELLED") == 0) {
         *code = program_fail(program, WEIR_CANCELLED,
                              "the redrive was cancelled after %" PRIu64 " messages", *moved);

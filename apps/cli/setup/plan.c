@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "apps/cli/common/dependents.h"
 #include "apps/cli/setup/kinds.h"
 
 /* ---- differences ---- */
@@ -136,15 +137,7 @@ void setup_require(struct setup *setup, struct setup_resource *wanted, const cha
     /* Who may not list them finds out when the step runs. */
     const struct setup_list *list = setup_found(setup, id);
     const struct setup_resource *found = setup_find(list, "", name);
-    if (wanted->line == 0) {
-        if (found != NULL && is_other(setup, found)) {
-            (void)fprintf(
-                stderr,
-                "%s: --prune would delete %s, which %s needs: keep it in the file, or delete that first\n",
-                setup->path, setup_label(setup, found), setup_label(setup, wanted));
-            setup->mistakes++;
-        }
-    } else if (found == NULL && list->error.status == WEIR_OK) {
+    if (found == NULL && list->error.status == WEIR_OK) {
         setup_mistake(setup, wanted, key, "neither the file nor the cluster has the %s '%s'",
                       setup_kinds[id]->noun, name);
     } else if (found != NULL && setup->prunes && is_other(setup, found)) {
@@ -234,28 +227,61 @@ static void plan_kind(struct setup *setup, enum setup_kind_id id)
     }
 }
 
+struct pruning {
+    struct setup *setup;
+    enum setup_kind_id kind;
+};
+
+/* The file's own resources were checked as they will be. A consumer's checkpoints hold no stream. */
+static bool stays_as_it_is(const struct setup *setup, const struct dependent *dependent)
+{
+    bool has_topic = dependent->topic[0] != '\0';
+    const char *name = has_topic ? dependent->topic : dependent->name;
+    for (enum setup_kind_id id = SETUP_NONE + 1; id < SETUP_KIND_END; id++) {
+        if (strcmp(setup_kinds[id]->noun, has_topic ? "topic" : dependent->kind) == 0) {
+            const struct setup_resource *found = setup_find(&setup->found[id], "", name);
+            return setup_find(&setup->wanted[id], "", name) == NULL &&
+                   (found == NULL || !is_other(setup, found));
+        }
+    }
+    return false;
+}
+
+static void check_dependent(void *context, const struct dependent *dependent, const char *needed)
+{
+    const struct pruning *pruning = context;
+    struct setup *setup = pruning->setup;
+    const struct setup_resource *found = setup_find(&setup->found[pruning->kind], "", needed);
+    char label[DEPENDENT_LABEL_BYTES];
+    if (found != NULL && is_other(setup, found) && stays_as_it_is(setup, dependent)) {
+        (void)fprintf(
+            stderr,
+            "%s: --prune would delete %s, which %s needs: keep it in the file, or delete that first\n",
+            setup->path, setup_label(setup, found), dependent_label(dependent, label));
+        setup->mistakes++;
+    }
+}
+
 /* A file with only `streams:` must not take the stream from a delivery, of which it says nothing. Nor
  * must a team's file, if the delivery is another team's. */
 static void check_what_stays(struct setup *setup)
 {
-    static const enum setup_kind_id kinds[] = {SETUP_TARGETS, SETUP_ARCHIVE, SETUP_QUEUES,
-                                               SETUP_TOPICS,  SETUP_SQL,     SETUP_DELIVERIES};
+    static const enum setup_kind_id kinds[] = {SETUP_TARGETS, SETUP_STREAMS, SETUP_QUEUES,
+                                               SETUP_TOPICS};
     for (size_t k = 0; k < sizeof(kinds) / sizeof(kinds[0]); k++) {
-        const struct setup_kind *kind = setup_kinds[kinds[k]];
-        const struct setup_list *list = setup_found(setup, kinds[k]);
-        setup_fail_unless_hidden(setup, kind->section, &list->error);
-        for (size_t i = 0; i < list->count && setup->failure == EXIT_CODE_OK; i++) {
-            struct setup_resource *found = list->all[i];
-            if (is_other(setup, found) ||
-                setup_find(&setup->wanted[kinds[k]], "", found->name) != NULL) {
-                continue;
-            }
-            if (kind->require != NULL) {
-                kind->require(setup, found);
-            } else {
-                setup_show(setup, found);
-                check_references(setup, found);
-            }
+        const struct dependents_search search = {setup->program, setup_kinds[kinds[k]]->noun,
+                                                 .visit = check_dependent,
+                                                 &(struct pruning){setup, kinds[k]}};
+        struct weir_error error;
+        bool deletes = false;
+        for (size_t i = 0; i < setup->found[kinds[k]].count; i++) {
+            deletes |= is_other(setup, setup->found[kinds[k]].all[i]);
+        }
+        if (deletes && setup->failure == EXIT_CODE_OK &&
+            dependents_visit(&search, &error) != WEIR_OK && error.status != WEIR_DENIED) {
+            setup->failure =
+                program_fail(setup->program, error.status, "cannot find out what needs the %s: %s",
+                             setup_kinds[kinds[k]]->section, error.text);
         }
     }
 }

@@ -136,14 +136,6 @@ static void require_queues_stream(struct setup *setup, struct setup_resource *qu
     }
 }
 
-/* By the listing, which shows the dead-letter queues of other teams too. */
-static void require_for_queue(struct setup *setup, struct setup_resource *found)
-{
-    const struct weir_queue_settings *row = found->row;
-    require_queues_stream(setup, found);
-    setup_require(setup, found, NULL, SETUP_QUEUES, row->dead_letter_queue);
-}
-
 static void check_queue_settings(struct setup *setup, struct setup_resource *wanted)
 {
     struct program program;
@@ -215,11 +207,10 @@ static void change_queue(struct setup *setup, struct setup_resource *wanted)
         const char *other = moves ? "receives" : "dead-letter"; /* they are given together */
         setup_option(setup, step, other, setup_get(wanted, other));
     }
-    if (setup_becomes_shorter(setup_changed(wanted, "retention"))) {
-        setup_lose(setup, wanted, "the messages beyond its new retention");
-    }
-    if (setup_becomes_shorter(setup_changed(wanted, "keep"))) {
-        setup_lose(setup, wanted, "deleted messages that could be replayed");
+    for (const struct queue_loss *loss = queue_losses; loss->name != NULL; loss++) {
+        if (setup_becomes_shorter(setup_changed(wanted, loss->name))) {
+            setup_lose(setup, wanted, loss->what);
+        }
     }
     SETUP_EACH(const struct setup_change, change, wanted->changes)
     {
@@ -250,5 +241,4 @@ const struct setup_kind setup_queues = {
     .show = show_queue,
     .check_name = setup_check_name,
     .check = check_queue_settings,
-    .change = change_queue,
-    .require = require_for_queue};
+    .change = change_queue};

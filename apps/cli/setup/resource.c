@@ -460,12 +460,3 @@ void setup_fail(struct setup *setup, const struct setup_resource *resource,
                                       setup_label(setup, resource), error->text);
     }
 }
-
-void setup_fail_unless_hidden(struct setup *setup, const char *what, const struct weir_error *error)
-{
-    if (setup->failure == EXIT_CODE_OK && error->status != WEIR_OK &&
-        error->status != WEIR_DENIED && error->status != WEIR_NOT_FOUND) {
-        setup->failure = program_fail(setup->program, error->status, "cannot read the %s: %s", what,
-                                      error->text);
-    }
-}

@@ -138,8 +138,6 @@ struct setup_kind {
     void (*check)(struct setup *setup, struct setup_resource *wanted);
     /* Adds the steps for one that is new or has changes. NULL: setup_add_command(). */
     void (*change)(struct setup *setup, struct setup_resource *wanted);
-    /* Calls setup_require() for what one of the cluster's needs. NULL: show() makes the keys that say so. */
-    void (*require)(struct setup *setup, struct setup_resource *found);
     /* Adds the steps that delete one. NULL: the command `remove`, or without that, it stays. */
     void (*drop)(struct setup *setup, struct setup_resource *found);
 };
@@ -220,14 +218,10 @@ void setup_mistake(struct setup *setup, struct setup_resource *wanted, const cha
 /* Prints the error of a call that was about `resource`. */
 void setup_fail(struct setup *setup, const struct setup_resource *resource,
                 const struct weir_error *error);
-/* The same for a look beyond the file, unless the caller may not see `what`, or it does not exist. */
-void setup_fail_unless_hidden(struct setup *setup, const char *what,
-                              const struct weir_error *error);
 
 /* ---- plan.c ---- */
 
-/* A mistake at `key`, unless the file has that resource, or the cluster has it and keeps it. If
- * `wanted` is one of the cluster's, it is a mistake only to delete what that needs. */
+/* A mistake at `key`, unless the file has that resource, or the cluster has it and keeps it. */
 void setup_require(struct setup *setup, struct setup_resource *wanted, const char *key,
                    enum setup_kind_id id, const char *name);
 

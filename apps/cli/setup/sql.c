@@ -134,14 +134,6 @@ static void require_streams(struct setup *setup, struct setup_resource *wanted,
     }
 }
 
-static void require_stored_streams(struct setup *setup, struct setup_resource *found)
-{
-    struct definition_body body = {0};
-    if (read_body(setup, found, &body)) {
-        require_streams(setup, found, &body);
-    }
-}
-
 /* Plans the code as `sql create` or `sql update` would, for its mistakes and the names of its tables. */
 static void check_code(struct setup *setup, struct setup_resource *wanted,
                        const struct setup_entry *code)
@@ -325,5 +317,4 @@ const struct setup_kind setup_sql = {
     .show = show_application,
     .check_name = setup_check_name,
     .check = check_application,
-    .change = change_application,
-    .require = require_stored_streams};
+    .change = change_application};

@@ -10,7 +10,7 @@
 #include "lib/topics/endpoint.h"
 #include "lib/topics/filter.h"
 
-enum { TOPIC_DAYS_MAX = 365, DEAD_LETTERS_READ_MAX = 1000 };
+enum { TOPIC_DAYS_MAX = 365 };
 
 /* SNS's attributes. Those with a NULL `fallback` are no settings, or have keys of their own. To reset
  * any other, it gets the empty text. */
@@ -197,14 +197,13 @@ static void set_attribute(struct setup *setup, struct setup_resource *wanted, co
                  &input);
 }
 
-/* Calls `add` for each page, with the number of subscriptions on the earlier ones. */
+/* Calls `add` for each page. */
 static enum weir_status list_pages(struct setup *setup, struct weir_topic_request request,
                                    void (*add)(struct setup *setup, const char *topic,
-                                               const struct weir_topics *page, size_t earlier),
+                                               const struct weir_topics *page),
                                    struct weir_error *error)
 {
     struct weir_topics *page = NULL;
-    size_t earlier = 0;
     enum weir_status status;
     do {
         struct weir_topics *previous = page;
@@ -214,8 +213,7 @@ static enum weir_status list_pages(struct setup *setup, struct weir_topic_reques
                                   &page, error);
         weir_topics_free(previous);
         if (status == WEIR_OK) {
-            add(setup, request.name, page, earlier);
-            earlier += page->subscription_count;
+            add(setup, request.name, page);
         }
     } while (status == WEIR_OK && page->next_size > 0);
     weir_topics_free(page);
@@ -253,43 +251,10 @@ static void require_endpoint(struct setup *setup, struct setup_resource *subscri
     }
 }
 
-/* A listing has no dead-letter queues. Each costs a call, and a topic can have millions. */
-static void require_for_page(struct setup *setup, const char *topic, const struct weir_topics *page,
-                             size_t earlier)
-{
-    for (size_t i = 0; i < page->subscription_count && setup->failure == EXIT_CODE_OK; i++) {
-        struct setup_resource one = {.kind = SETUP_SUBSCRIPTIONS,
-                                     .name = short_endpoint(setup, page->subscriptions[i].endpoint),
-                                     .parent = topic,
-                                     .row = page->subscriptions[i].id};
-        struct weir_error error = {0};
-        require_endpoint(setup, &one);
-        if (!setup->wanted[SETUP_QUEUES].is_present || earlier + i >= DEAD_LETTERS_READ_MAX) {
-            continue;
-        }
-        const struct node *all = sns_ask(setup, &one, "GetSubscriptionAttributes",
-                                         "SubscriptionArn", "Attributes", &error);
-        const char *dead = sns_inner(setup, all, "RedrivePolicy", "deadLetterTargetArn");
-        setup_fail_unless_hidden(setup, "subscriptions", &error);
-        if (dead != NULL) {
-            setup_require(setup, &one, NULL, SETUP_QUEUES, short_endpoint(setup, dead));
-        }
-    }
-}
-
-static void require_for_topic(struct setup *setup, struct setup_resource *found)
-{
-    struct weir_topic_request request = {.action = WEIR_TOPIC_SUBSCRIPTIONS, .name = found->name};
-    struct weir_error error = {0};
-    if (list_pages(setup, request, require_for_page, &error) != WEIR_OK) {
-        setup_fail_unless_hidden(setup, "subscriptions", &error);
-    }
-}
-
 /* ---- topics ---- */
 
 static void add_topics(struct setup *setup, [[maybe_unused]] const char *topic,
-                       const struct weir_topics *page, [[maybe_unused]] size_t earlier)
+                       const struct weir_topics *page)
 {
     for (size_t i = 0; i < page->count; i++) {
         (void)setup_add_found(setup, SETUP_TOPICS, page->topics[i].name, NULL);
@@ -414,13 +379,12 @@ const struct setup_kind setup_topics = {
     .check_name = setup_check_name,
     .check = check_topic,
     .change = change_topic,
-    .require = require_for_topic,
     .drop = drop_topic};
 
 /* ---- subscriptions ---- */
 
 static void add_subscriptions(struct setup *setup, const char *topic,
-                              const struct weir_topics *page, [[maybe_unused]] size_t earlier)
+                              const struct weir_topics *page)
 {
     const struct setup_list *wanted = &setup->wanted[SETUP_SUBSCRIPTIONS];
     for (size_t i = 0; i < page->subscription_count; i++) {
@@ -547,33 +511,36 @@ static void change_subscription(struct setup *setup, struct setup_resource *want
         step->words[1] = wanted->row != NULL ? wanted->row : wanted->name;
         return;
     }
-    /* A filter for the body may be nested, which one for attributes may not. */
-    const struct setup_change *scope = setup_changed(wanted, "filter-body");
-    if (scope != NULL && scope->after != NULL) {
-        set_attribute(setup, wanted, "FilterPolicyScope", "MessageBody");
-    }
+    const char *unset = "";
+    struct setup_step *step = NULL;
     SETUP_EACH(const struct setup_change, change, wanted->changes)
     {
-        if (strcmp(change->key, "raw") == 0) {
-            set_attribute(setup, wanted, "RawMessageDelivery",
-                          change->after != NULL ? "true" : "false");
-        } else if (strcmp(change->key, "filter") == 0) {
-            if (change->before == NULL && setup_get(wanted, "filter-body") == NULL) {
-                set_attribute(setup, wanted, "FilterPolicyScope", "MessageAttributes");
-            }
-            set_attribute(setup, wanted, "FilterPolicy", change->after);
-        } else if (strcmp(change->key, "dead-letter") == 0) {
-            set_attribute(setup, wanted, "RedrivePolicy",
-                          change->after == NULL
-                              ? NULL
-                              : setup_format(setup, "{\"deadLetterTargetArn\":\"%s\"}",
-                                             arn_here(setup, ARN_QUEUE, change->after)));
-        } else if (change != scope) {
+        if (strcmp(change->key, "attribute") == 0) {
             set_attribute(setup, wanted, change->member, change->after);
+        } else if (step == NULL) {
+            step = setup_step(setup, wanted, "topic update-subscription", wanted->parent,
+                              (const char *)wanted->found->row, NULL);
         }
     }
-    if (scope != NULL && scope->after == NULL) {
-        set_attribute(setup, wanted, "FilterPolicyScope", "MessageAttributes");
+    static const char *const keys[] = {"raw", "filter", "dead-letter"};
+    for (size_t i = 0; step != NULL && i < sizeof(keys) / sizeof(*keys); i++) {
+        const char *value = setup_get(wanted, keys[i]);
+        bool is_filter = strcmp(keys[i], "filter") == 0; /* its scope is given with it */
+        if (setup_changed(wanted, keys[i]) == NULL &&
+            !(is_filter && setup_changed(wanted, "filter-body") != NULL)) {
+            continue;
+        }
+        if (value == NULL) {
+            unset = setup_format(setup, "%s%s%s", unset, unset[0] != '\0' ? "," : "", keys[i]);
+        } else {
+            setup_option(setup, step, keys[i], strcmp(keys[i], "raw") == 0 ? NULL : value);
+        }
+        if (is_filter && setup_get(wanted, "filter-body") != NULL) {
+            setup_option(setup, step, "filter-body", NULL);
+        }
+    }
+    if (unset[0] != '\0') {
+        setup_option(setup, step, "unset", unset);
     }
 }
 

@@ -81,7 +81,8 @@ static void write_change(struct call *call, struct subprocess *child, const char
 {
     bool has_result = members_of(buf_bytes(&child->out)).data != NULL;
     /* A command that asks has failed, so that it changes nothing (apps/cli/common/confirm.h). */
-    if (!has_result || strncmp(call_copy(call, buf_bytes(&child->out)), "{\"question\":", 12) != 0) {
+    if (!has_result ||
+        strncmp(call_copy(call, buf_bytes(&child->out)), "{\"question\":", 12) != 0) {
         subprocess_finish(child, call);
     }
     json_string(&call->json, "command", command);

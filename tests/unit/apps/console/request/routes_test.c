@@ -50,7 +50,7 @@ TEST(a_wrong_parameter_is_named)
     check("POST", "/streams", "{\"shards\": 1.5}", "shards must be a non-negative whole number");
     check("POST", "/streams", "{\"shards\": 18446744073709551617}",
           "shards must be a non-negative whole number");
-    check("POST", "/targets", "{\"ca_file\": \"/a\"}", "unknown parameter 'ca_file'");
+    check("POST", "/targets", "{\"ca_file\": \"/a\"}", "ca_file must be of type '-'");
     check("PUT", "/streams/a/kafka", "{\"state\": \"up\"}", "state must be of type 'on'|'off'");
     check("PUT", "/deliveries/a", "{\"no_create\": 1}", "no-create must be of type boolean");
     check("GET", "/denials", "name=a&name=b", "name is given twice");

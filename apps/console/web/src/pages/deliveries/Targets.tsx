@@ -165,7 +165,9 @@ function TargetActions({ row }: { row: Target }) {
       >
         {(form) => (
           <>
-            <p>Its other settings stay, and so does its secret if you enter none.</p>
+            <p>
+              Its other settings stay. So does its secret if you enter none, but only for the same address and user.
+            </p>
             <Fields form={form} />
           </>
         )}
