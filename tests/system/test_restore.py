@@ -36,7 +36,7 @@ from markdown import section
 
 STORE = os.environ.get("WEIR_TEST_STORE", "")
 BROKERS = ("broker-1", "broker-2", "broker-3")
-UNDO = "Undoing a mistake"
+UNDO = "docs/operating/archive.md", "Undoing a mistake"
 COPY = """CREATE INPUT i ("n" INTEGER) FROM STREAM 'source' FORMAT JSON; CREATE STREAM o ("n" INTEGER);
     CREATE PUMP p AS INSERT INTO o SELECT STREAM "n" FROM i; CREATE OUTPUT FROM o TO STREAM 'sink' FORMAT JSON;"""
 
@@ -1151,7 +1151,7 @@ def test_a_deleted_stream_comes_back(archive):
     newest_ms = max(map(int, cluster.run("weir", "get", "orders", "--format", r"%T\n").stdout.split()))
     assert "nothing to undo" in rejection(archive, "archive undo orders")
     ctl(archive, "stream delete orders")
-    listing, dry_run, undo = page(UNDO)
+    listing, dry_run, undo = page(*UNDO)
     assert "orders" in cluster.run(*listing).stdout
     assert cluster.json(*dry_run)["shards"] == 3 and not archive.status()["streams"]
     assert "go on where they were" in cluster.run(*dry_run).stdout
@@ -1234,7 +1234,7 @@ def test_a_shortened_retention_deletes_nothing_within_keep(archive, set_clocks):
     records.put(100)  # in no piece for six hours
     set_clocks("+3h")
     wait_hours_ahead(archive, 3)
-    for correction in (page(UNDO), [("weirctl", "stream", "retention", "orders", "30d")]):
+    for correction in (page(*UNDO), [("weirctl", "stream", "retention", "orders", "30d")]):
         ctl(archive, "stream retention orders 2")
         ctl(archive, "stream retention orders 1")
         archive.wait("readers get nothing", lambda: not records.by_get())
