@@ -36,7 +36,7 @@ from markdown import section
 
 STORE = os.environ.get("WEIR_TEST_STORE", "")
 BROKERS = ("broker-1", "broker-2", "broker-3")
-UNDO = "docs/operating/archive.md", "Undoing a mistake"
+UNDO = "docs/operating/archive.md", "How do I undo a deletion?"
 COPY = """CREATE INPUT i ("n" INTEGER) FROM STREAM 'source' FORMAT JSON; CREATE STREAM o ("n" INTEGER);
     CREATE PUMP p AS INSERT INTO o SELECT STREAM "n" FROM i; CREATE OUTPUT FROM o TO STREAM 'sink' FORMAT JSON;"""
 
