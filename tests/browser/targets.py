@@ -152,7 +152,7 @@ def directories_queues_and_topics(page):
 
 
 def another_cluster(page):
-    """Only the second key may put."""
+    """The first key signs in, but may not see the stream. The second one may put."""
     cluster = page.cluster
     cluster.create("edge", 1)
     cluster.run("weir", "put", "edge", stdin="hello\n")
@@ -165,7 +165,7 @@ def another_cluster(page):
         create(page, "centre", "Another", {"Controllers": centre.env["WEIR_BOOTSTRAP"], **key("stranger"),
                                            "CA certificate": pathlib.Path(centre.env["WEIR_CA"]).read_text()})
         cluster.run("weirctl", "delivery", "create", "up", "--stream", "edge", "--target", "centre", "--into", "all", "--interval", "0ms")
-        wait_for("the first key's denial", 60, lambda: "stranger" in centre.run("weirctl", "iam", "denied").stdout)
+        wait_for("the first key's denial", 60, lambda: "there is no stream 'all'" in cluster.run("weirctl", "delivery", "describe", "up").stdout)
         replace(page, "centre", key("edge", "--allow", "put:all"))
         expect(centre.run("weir", "get", "all", "--follow", "--count", "1").stdout == "hello\n", "the record does not arrive")
         cluster.run("weirctl", "delivery", "delete", "up")

@@ -79,7 +79,8 @@ def tour_streams(world, t):
     t("GET /streams/:stream/timeline", lambda r: sum(r["counts"]) == 1, **S)
     t("GET /streams/:stream/locate", lambda r: r["shards"] == [put["shard"]], **S, key="salary")
     t("GET /streams/:stream/hot-keys", **S, shard=0)
-    t("PUT /streams/:stream", ann=(403, 404), **S, retention="48h", write_bytes="4MiB", retention_size="none", record_size="2MiB", encryption="alias/aws/kinesis")
+    t("PUT /streams/:stream", ann=(403, 404), **S, retention="48h", write_bytes="4MiB", retention_size="none",
+      record_size="2MiB", encryption="alias/aws/kinesis")
     t("PUT /streams/:stream/tags", **S, key="team", value="a b")
     wanted = {"retention_hours": 48, "tags": [{"key": "team", "value": "a b"}], "records": 1}
     t("GET /streams/:stream", lambda r: r == r | wanted and r["limits"]["write_bytes"] == 4 << 20 and r["settings"]["record-size"] == "2MiB", **S)
