@@ -53,7 +53,8 @@ class MarkedScene(Scene):
 
     def run(self, line):
         secrets = dict.fromkeys(["AWS_SECRET_ACCESS_KEY", "WEIR_ENDPOINT_KEY"], MARKS["credentials"])
-        return self.site.cluster.run(*self.fill(line).split(), env=self.site.cluster.env | secrets).stdout
+        user = ["--user", "u"] if "--function " in line else []  # a function takes no password without one
+        return self.site.cluster.run(*self.fill(line).split(), *user, env=self.site.cluster.env | secrets).stdout
 
     def put(self, stream):
         return self.admin.kinesis.put_record(StreamName=stream.name, PartitionKey="k", ExplicitHashKey="0",

@@ -187,7 +187,7 @@ def a_delivery_gives_no_permission(world):
     dan.fails(f"weirctl delivery target update vault --folder {folder}", says="stream/secret")
     dan.fails("weir-probe define", DELETE, "delivery", "mine", "", "delivery.theirs")
     dan.fails("weir-probe define", CREATE, "delivery-target", "mine", "{}")
-    admin.run("weirctl delivery target create hook --function https://127.0.0.1:1/a")
+    admin.run("weirctl delivery target create hook --function https://127.0.0.1:1/a --user ann")
     admin.run("weirctl delivery create polls --queue jobs --invoke hook")
     dan.fails("weir-probe define", CREATE, "delivery", "more", admin.run("weir-probe define", GET, "delivery", "polls", ""), says="sqs:Receive")
     admin.run("weirctl delivery delete polls")

@@ -229,7 +229,7 @@ class Endpoint(Destination):
 class Function(Destination):
     def define(self):
         self.numbers, self.keys = [], set()
-        self.target("--function", self.serve(self.respond))
+        self.target("--function", self.serve(self.respond), "--user", "weir")
         return "--invoke", self.name, "--retry", "1s"
 
     def respond(self, request):
@@ -251,7 +251,7 @@ class Transformation(Destination):
 
     def define(self):
         self.target("--folder", self.folder)
-        self.target("--function", self.serve(self.respond), suffix="-function")
+        self.target("--function", self.serve(self.respond), "--user", "weir", suffix="-function")
         return "--through", f"{self.name}-function", "--prefix", "rows/"
 
     def respond(self, request):

@@ -184,7 +184,7 @@ def test_a_late_file_does_not_replace_that_of_a_repaired_function(cluster, deliv
             killed.append(True)
         delivery.store.objects.update(late)
     redshift.after, late, killed = after, {}, []
-    delivery.ctl("target", "create", f"{delivery.name}-f", "--function", delivery.serve(transform))
+    delivery.ctl("target", "create", f"{delivery.name}-f", "--function", delivery.serve(transform), "--user", "weir")
     delivery.start([1, 2], "--table", "facts", "--copy-options", "DELIMITER '|'", "--through", f"{delivery.name}-f", *delivery.backup)
     wait_until(lambda: killed, 30, "nothing is staged")
     lose_results(cluster)

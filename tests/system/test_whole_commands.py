@@ -44,7 +44,7 @@ def test_an_update_of_a_target_keeps_what_it_is_not_given(cluster):
     for address, options in (
             (("--folder", "/srv/lake"), ("--buckets", "raw")),
             (("--postgres", "postgresql://127.0.0.1:9/db?sslmode=verify-full"), ("--user", "u", "--max-connections", "3", *ca)),
-            (("--function", STORE + "/{name}?code=secret"), ("--functions", "resize-*", *ca)),
+            (("--function", STORE + "/{name}?code=secret"), ("--user", "u", "--functions", "resize-*", *ca)),
             (("--registry", STORE), ("--user", "u", "--unknown-ids", "reject")),
             (("--search", STORE), ("--region", "eu-west-1")),
             (("--weir", "127.0.0.1:9"), ("--user", "u", *ca)),
