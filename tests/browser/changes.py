@@ -116,6 +116,15 @@ def subscriptions(page):
     run(page, "topic update-subscription alerts pager --unset filter,raw", "topic subscribe alerts pager")
 
 
+def subscription_of_a_deleted_queue(page):
+    run(page, "topic create prices", "queue create gone", "queue create stays", "topic subscribe prices gone", "topic subscribe prices stays",
+        "queue delete gone")
+    page.cluster.run("weir", "topic", "publish", "prices", stdin="1\n")
+    page.go("/topics/prices")
+    page.see_row("Subscriptions", {"Subscriber": "gone", "State": "Data lost"})
+    page.see_row("Subscriptions", {"Subscriber": "stays", "State": "Active"})
+
+
 def queue_over_a_stream(page):
     cluster = page.cluster
     run(page, "stream create parcels --shards 1", "queue create parcels/ship --receives 1 --from trim-horizon")
@@ -161,6 +170,22 @@ def second_key(page):
     expect([key["name"] for key in page.cluster.json("weirctl", "key", "list")["keys"]].count("loader") == 2, "the user has no second key")
 
 
+def hidden_dependents(page):
+    """A member is told that the list may be incomplete, but not what it lacks."""
+    run(page, "team set shop --prefix shop- --shards 5", "queue create shop-mail", "topic create hush-news", "topic subscribe hush-news shop-mail")
+    page.go("/queues/shop-mail")
+    page.click("button", "Delete")
+    page.see("of topic hush-news", "dialog", "*")
+    expect("Not all" not in page.text("dialog", "*"), "something is hidden from the administrator")
+    key = page.cluster.json("weirctl", "key", "create", "sam", "--allow", "team:shop")
+    page.tolerate("status of 40[13]")
+    page.sign_in_with(key["access_key_id"], key["secret_access_key"])
+    page.go("/queues/shop-mail")
+    page.click("button", "Delete")
+    page.see("Not all that may need it could be listed.", "dialog", "*")
+    expect("hush" not in page.text(), page.text())
+
+
 def undo_exists(page):
     cluster, cold = page.cluster, os.path.join(page.cluster.dir, "cold")
     os.mkdir(cold)
@@ -182,7 +207,7 @@ def main():
     alone()
     with Cluster(arguments.bin, controllers=1, console=True, analysts=0) as cluster, Browser(cluster) as page:
         return run_all(page.cases(shorter_retention, deletions_name_their_effects, subscriptions, queue_over_a_stream, failures_have_reasons,
-                                  second_key, undo_exists), arguments.only)
+                                  second_key, hidden_dependents, undo_exists, subscription_of_a_deleted_queue), arguments.only)
 
 
 if __name__ == "__main__":

@@ -41,6 +41,9 @@ def the_map_gives_each_arrow_its_own_lag(page):
     cluster.run("weirctl", "consumer", "register", "orders", "fan")
     cluster.run("weirctl", "sql", "create", "large", "-", stdin=shop.APPLICATION)
     cluster.run("weirctl", "sql", "stop", "large")
+    for command in ["list"], ["describe", "large"]:
+        said = cluster.run("weirctl", "sql", *command).stdout
+        expect("STOPPED" in said and not re.search(r"\d s\b", said), f"a stopped application has a lag: {said}")
     cluster.run("weir", "put", "orders", stdin='{"id": 2, "total": 1}\n')
 
     def lag(source, reader):

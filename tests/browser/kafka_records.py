@@ -156,6 +156,8 @@ def keys_partitions_and_offsets(page):
     for offset, found in ("5", ["5", "6", "7"]), ("7", ["7"]), ("99", []):
         search(page, topic, {"Partition": "1", "From offset": offset})
         see_column(page, "Offset", found)
+    page.fill({"From offset": "12345678"})
+    expect(page.js("arguments[0].scrollWidth <= arguments[0].clientWidth", page.find("field", "From offset")), "the offset is cut off")
     go(page, f"/streams/{topic}?partition=1")
     see_column(page, "Offset", list("76543210"))
     page.tolerate("status of 400")

@@ -69,7 +69,7 @@ def create(page, name, kind, fields):
     page.change("Create target", {"Name": name, "Type": kind, **fields})
 
 
-def replace(page, name, fields):
+def begin_replace(page, name, fields):
     page.go("/")
     page.go("/deliveries")
     page.see_row("Targets", {"Name": name})
@@ -77,6 +77,10 @@ def replace(page, name, fields):
                                   ".querySelector('button')", name), f"Replace of {name}")
     page.find("dialog", f"Replace {name}")
     page.fill(fields)
+
+
+def replace(page, name, fields):
+    begin_replace(page, name, fields)
     page.submit("Replace")
 
 
@@ -183,6 +187,19 @@ def keeps_what_it_does_not_show(page):
     expect((after["access_key"], after.get("worker_credentials", False), after["buckets"]) == ("AKIAONE", False, "logs-*"), after)
 
 
+def a_change_needs_the_secret(page):
+    page.tolerate("status of 403")
+    create(page, "moved", "S3", {"URL": "http://127.0.0.1:9", **KEYS})
+    begin_replace(page, "moved", {"Region": "eu-west-1"})
+    page.see("enter that again with any change", "dialog", "*")
+    page.click("button", "Replace")
+    page.see("Give the target's secret again", "dialog", "*")
+    expect("administrator" not in page.text("dialog", "*"), "it advises to ask for a permission")
+    page.fill(KEYS)
+    page.submit("Replace")
+    expect(stored(page.cluster, "moved")["region"] == "eu-west-1", "it was not changed")
+
+
 def errors_name_the_fields(page):
     page.tolerate("status of 400")
     page.go("/deliveries")
@@ -207,8 +224,8 @@ def main():
         pathlib.Path(cluster.dir, "files").mkdir()
         cluster.run("weirctl", "delivery", "target", "create", "files", "--folder", f"{cluster.dir}/files")
         cluster.run("weirctl", "delivery", "target", "create", "staging", "--s3", f"http://127.0.0.1:{staging.server_address[1]}", "--path-style")
-        return run_all(page.cases(*SERVERS, directories_queues_and_topics, another_cluster, keeps_what_it_does_not_show, errors_name_the_fields),
-                       arguments.only)
+        return run_all(page.cases(*SERVERS, directories_queues_and_topics, another_cluster, keeps_what_it_does_not_show, errors_name_the_fields,
+                                  a_change_needs_the_secret), arguments.only)
 
 
 if __name__ == "__main__":

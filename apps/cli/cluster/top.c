@@ -365,10 +365,13 @@ static void print_applications(struct screen *screen, const struct view *view)
     line(screen, faint, text);
     for (size_t i = 0; i < view->applications.count; i++) {
         const struct application_status *a = &view->applications.rows[i];
+        char behind[32] = "-";
+        if (strcmp(a->state, "STOPPED") != 0) {
+            (void)snprintf(behind, sizeof(behind), "%" PRIu64 " s", a->behind_s);
+        }
         (void)snprintf(text, sizeof(text),
-                       "%-32.32s %-8s %10" PRIu64 " %10" PRIu64 " %10" PRIu64 " %6" PRIu64 " s",
-                       a->name, a->state, a->report.records, a->report.put, a->report.errors,
-                       a->behind_s);
+                       "%-32.32s %-8s %10" PRIu64 " %10" PRIu64 " %10" PRIu64 " %8s", a->name,
+                       a->state, a->report.records, a->report.put, a->report.errors, behind);
         line(screen, a->report.trouble[0] != '\0' ? red : "", text);
     }
 }

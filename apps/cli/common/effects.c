@@ -6,6 +6,8 @@
 
 #include "apps/cli/common/dependents.h"
 #include "apps/status/counts.h"
+#include "apps/status/flows.h"
+#include "apps/status/unseen.h"
 #include "base/cleanup.h"
 #include "client/admin/whole.h"
 #include "lib/delivery/spec/spec.h"
@@ -45,11 +47,25 @@ static void effect_on_dependent(void *context, const struct dependent *dependent
     }
 }
 
+/* A list silently omits what the caller may not see, such as another team's delivery. */
+static bool sees_all_dependents(const struct program *program)
+{
+    static struct judge unused; /* too large for the stack */
+    AUTO(arena_release) struct arena arena = {0};
+    const struct probe probe = {.client = program->client, .timeout_ms = program->timeout_ms};
+    Weir__Flows *flows = NULL;
+    return flows_check(&probe, false, &unused, &arena, &flows) == WEIR_OK &&
+           !unseen_has(flows, UNSEEN_APPLICATIONS) && !unseen_has(flows, UNSEEN_DELIVERIES) &&
+           !unseen_has(flows, UNSEEN_SQL) && !unseen_has(flows, UNSEEN_TOPICS) &&
+           !unseen_has(flows, UNSEEN_QUEUES);
+}
+
 static void effect_on_dependents(struct effects *effects, const char *kind)
 {
     const struct dependents_search search = {effects->program, kind, .is_quick = true,
                                              effect_on_dependent, effects};
-    bool is_complete = dependents_visit(&search, &(struct weir_error){0}) == WEIR_OK;
+    bool is_complete = dependents_visit(&search, &(struct weir_error){0}) == WEIR_OK &&
+                       sees_all_dependents(effects->program);
     if (effects->dependents > DEPENDENTS_NAMED_MAX) {
         effect_add(effects, " and %u more", effects->dependents - DEPENDENTS_NAMED_MAX);
     }

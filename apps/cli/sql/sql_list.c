@@ -37,7 +37,11 @@ int run_sql_list(struct program *program, const char *const *words)
         table_add(&table, TABLE_PLAIN, "%" PRIu64, row->report.records);
         table_add(&table, TABLE_PLAIN, "%" PRIu64, row->report.put);
         table_add(&table, TABLE_PLAIN, "%" PRIu64, row->report.errors);
-        table_add(&table, TABLE_PLAIN, "%" PRIu64 " s", row->behind_s);
+        if (strcmp(row->state, "STOPPED") == 0) { /* nothing measures its lag */
+            table_add(&table, TABLE_PLAIN, "-");
+        } else {
+            table_add(&table, TABLE_PLAIN, "%" PRIu64 " s", row->behind_s);
+        }
         table_add(&table, TABLE_PLAIN, "%s", row->report.trouble);
     }
     applications_release(&list);
@@ -110,10 +114,14 @@ int run_sql_describe(struct program *program, const char *const *words)
             exit_code = program_print_json(program, &json);
         } else {
             (void)printf("-- %s, version %u: %s%s%s\n-- %" PRIu64 " records read, %" PRIu64
-                         " rows put, %" PRIu64 " errors, %" PRIu64 " s behind\n",
+                         " rows put, %" PRIu64 " errors",
                          words[0], list->definitions[0].version, view.state,
                          view.report.trouble[0] ? ", " : "", view.report.trouble,
-                         view.report.records, view.report.put, view.report.errors, view.behind_s);
+                         view.report.records, view.report.put, view.report.errors);
+            if (strcmp(view.state, "STOPPED") != 0) {
+                (void)printf(", %" PRIu64 " s behind", view.behind_s);
+            }
+            (void)putchar('\n');
             print_tasks(&view, body.parallelism);
             (void)print_data(body.sql);
         }

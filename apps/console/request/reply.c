@@ -82,7 +82,9 @@ void fault_write(enum fault_code code, const char *message, struct json *json)
     struct bytes action = word_after(message, "not authorized to perform: ");
     json_string(json, "code", faults[code].name);
     json_string(json, "message", message);
-    json_nonempty(json, "what_to_do", faults[code].what_to_do);
+    /* No permission lets anybody change a target without its secret. */
+    json_nonempty(json, "what_to_do",
+                  strstr(message, "secret again") == NULL ? faults[code].what_to_do : NULL);
     if (code != FAULT_DENIED || action.size == 0) {
         json_null(json, "needs");
         return;

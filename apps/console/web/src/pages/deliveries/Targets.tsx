@@ -165,9 +165,7 @@ function TargetActions({ row }: { row: Target }) {
       >
         {(form) => (
           <>
-            <p>
-              Its other settings stay. So does its secret if you enter none, but only for the same address and user.
-            </p>
+            <p>Its other settings stay. If it has a secret, enter that again with any change.</p>
             <Fields form={form} />
           </>
         )}

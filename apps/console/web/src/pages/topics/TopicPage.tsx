@@ -21,14 +21,18 @@ import { Ago } from "@/ui/Time";
 import { ChangeSubscription, DeleteTopic, Subscribe, Unsubscribe } from "./actions";
 import { endpointName, Publish } from "./Publish";
 
-function State({ of: { pending, replay, catching_up, last_error, behind_messages: behind } }: { of: Subscription }) {
-  const noWorker = useStore(health)?.findings.some(({ code }) => code === "topics_without_worker");
+function State({ of }: { of: Subscription }) {
+  const { id, pending, replay, catching_up, last_error, behind_messages: behind } = of;
+  const findings = useStore(health)?.findings ?? [];
+  const noWorker = findings.some(({ code }) => code === "topics_without_worker");
   if (pending) return <Status tone="idle">Unconfirmed</Status>;
   if (behind === null) return <Status tone="idle">Unknown</Status>;
   if (behind && noWorker) return <Status tone="problem">No worker</Status>;
   if (catching_up && last_error) return <Status tone="warning">Retrying</Status>;
   if (catching_up || isReplaying(replay))
     return <Status tone="busy">{isReplaying(replay) ? "Replaying" : "Catching up"}</Status>;
+  if (findings.some(({ code, what }) => code === "flow_dropping" && what.includes(id)))
+    return <Status tone="problem">Data lost</Status>;
   return <Status tone="good">Active</Status>;
 }
 
