@@ -147,6 +147,8 @@ def topics():
     yield change("sns_CreateTopic new_topic", "weir topic create {new_topic}", "POST /topics name={new_topic}")
     yield change("sns_Subscribe topic DESTINATION=queue DEAD_LETTERS=dead", "weir topic subscribe {topic} {queue} --dead-letter {dead}",
                  "POST /topics/{topic}/subscriptions endpoint={queue} dead_letter={dead}")
+    yield change("sns_SetSubscriptionAttributes topic", "weir topic update-subscription {topic} {subscription} --raw",
+                 "PUT /topics/{topic}/subscriptions/{subscription} raw=true", is_released=False)
     yield change("sns_Unsubscribe topic", "weir topic unsubscribe {topic} {subscription}", "DELETE /topics/{topic}/subscriptions/{subscription}")
     yield change("sns_DeleteTopic topic", "weir topic delete {topic}", "DELETE /topics/{topic}")
     yield look("sns_ListSubscriptionsByTopic topic; sns_SetTopicAttributes topic; sns_Subscribe topic", "weirctl topic export {topic} {folder}/export",

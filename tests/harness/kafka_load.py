@@ -6,6 +6,7 @@ import os
 import threading
 
 import confluent_kafka
+import kafka.protocol.admin  # noqa: F401 (its circular imports fail if two threads begin them at once)
 from confluent_kafka import KafkaError as E
 
 from .base import Failed, expect, patient, wait_for, wait_until

@@ -67,7 +67,9 @@ TEST(each_need_is_required_and_a_deny_always_holds)
                            ALLOW_ALL ",{\"Effect\":\"Deny\",\"Action\":\"%s\",\"Resource\":\"*\"}",
                            need->action);
             bool status_suffices =
-                rule == ACCESS_weir_DescribeCluster || rule == ACCESS_weir_ListVisibleApplications;
+                rule == ACCESS_weir_DescribeCluster ||
+                rule == ACCESS_weir_ListVisibleApplications || rule == ACCESS_sqs_ListQueues ||
+                rule == ACCESS_kinesis_ListQueues || rule == ACCESS_sns_ListTopics;
             (void)snprintf(missing, sizeof(missing),
                            "{\"Effect\":\"Allow\",\"NotAction\":[\"%s\"%s],\"Resource\":\"*\"}",
                            need->action, status_suffices ? ",\"weir:DescribeStatus\"" : "");

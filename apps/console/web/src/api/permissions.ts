@@ -57,6 +57,7 @@ const NEEDS: Partial<Record<Route, string>> = {
   "DELETE /queues/:queue": "sqs:DeleteQueue queue/:queue",
   "POST /topics/:topic/publish": "sns:Publish topic/:topic",
   "POST /topics": "sns:CreateTopic topic/:name",
+  "PUT /topics/:topic/subscriptions/:id": "sns:SetSubscriptionAttributes topic/:topic",
   "DELETE /topics/:topic/subscriptions/:id": "sns:Unsubscribe topic/:topic",
   "DELETE /topics/:topic": "sns:DeleteTopic topic/:topic",
 };
