@@ -246,15 +246,8 @@ static void vote(struct raft_core *core, struct raft_event *event)
     (void)raft_core_step(core, event, NULL);
 }
 
-void raft_core_deliver(struct raft_core *core, uint32_t from, struct raft_message *message)
+static void receive_message(struct raft_core *core, uint32_t from, struct raft_message *message)
 {
-    if (!raft_core_is_wanted(core, from, message)) {
-        return;
-    }
-    char address[32];
-    (void)snprintf(address, sizeof(address), "controller-%u", from);
-    message->server_id = from;
-    message->server_address = address;
     struct raft_event event = {.type = RAFT_RECEIVE};
     event.receive.message = message;
     if (message->type == RAFT_REQUEST_VOTE) {
@@ -288,4 +281,17 @@ void raft_core_deliver(struct raft_core *core, uint32_t from, struct raft_messag
     raft_free(entries);
     append->entries = NULL;
     append->n_entries = 0;
+}
+
+void raft_core_deliver(struct raft_core *core, uint32_t from, struct raft_message *message)
+{
+    if (!raft_core_is_wanted(core, from, message)) {
+        return;
+    }
+    char address[32];
+    (void)snprintf(address, sizeof(address), "controller-%u", from);
+    message->server_id = from;
+    message->server_address = address;
+    receive_message(core, from, message);
+    message->server_address = NULL;
 }

@@ -180,6 +180,7 @@ static bool undo_queue(struct controller *c, struct session_call *call,
     } else {
         Weir__CmdQueue__Undo undo = WEIR__CMD_QUEUE__UNDO__INIT;
         Weir__CmdQueue queue = WEIR__CMD_QUEUE__INIT;
+        CHECK(row != NULL);
         undo.queue = row->id;
         undo.time_ms = item.time_ms;
         undo.name = in->recovery->new_name[0] != '\0' ? in->recovery->new_name : in->stream;

@@ -48,9 +48,9 @@ static bool spells_placeholder(struct json_reader json)
     return true;
 }
 
-bool placeholder_in_json(struct bytes text)
+bool placeholder_in_json(struct bytes json_document)
 {
-    struct json_reader json = scan_of(text, NULL);
+    struct json_reader json = scan_of(json_document, NULL);
     struct scan_string string;
     size_t depth = 0;
     do {

@@ -100,10 +100,10 @@ bool route_is_follower(const struct route_shard *shard, uint32_t broker)
     return false;
 }
 
-bool route_has_parent(const struct route_shard *s, uint32_t parent)
+bool route_has_parent(const struct route_shard *child, uint32_t parent)
 {
-    for (uint32_t i = 0; i < s->parent_count; i++) {
-        if (s->parents[i] == parent) {
+    for (uint32_t i = 0; i < child->parent_count; i++) {
+        if (child->parents[i] == parent) {
             return true;
         }
     }

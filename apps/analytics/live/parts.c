@@ -182,15 +182,15 @@ void parts_begin_round(struct live *live)
 
 /* ---- records ---- */
 
-bool parts_of_record(struct live *live, size_t number, const struct weir_read_record *record,
+bool parts_of_record(struct live *live, size_t input_number, const struct weir_read_record *record,
                      const struct weir_record_details *details, struct record_parts *room,
                      const struct record_parts **out)
 {
     const struct plan *plan = live->options->plan;
-    const struct plan_input *input = &plan->inputs[number];
+    const struct plan_input *input = &plan->inputs[input_number];
     struct live_schemas *schemas = &live->schemas;
     *out = NULL;
-    if (!plan_input_needs_parts(plan, number)) {
+    if (!plan_input_needs_parts(plan, input_number)) {
         return true;
     }
     if (!details) {
@@ -205,7 +205,7 @@ bool parts_of_record(struct live *live, size_t number, const struct weir_read_re
                                   .offset = details->offset,
                                   .is_tombstone = details->is_tombstone,
                                   .schemas = schemas->registry ? &schemas->finder : NULL,
-                                  .resolver = schemas->resolvers[number]};
+                                  .resolver = schemas->resolvers[input_number]};
     *out = room;
     struct bytes data = bytes_of(record->data, record->data_size);
     struct framed_parts parts; /* not zeroed: this is done for each record */
@@ -217,7 +217,7 @@ bool parts_of_record(struct live *live, size_t number, const struct weir_read_re
     parts.known[FRAMING_KEY] = has_key ? &schemas->key : NULL;
     return (!has_value || fetch_schema(schemas, &schemas->value, &parts.framing[FRAMING_VALUE])) &&
            (!has_key || fetch_schema(schemas, &schemas->key, &parts.framing[FRAMING_KEY])) &&
-           (!room->resolver || resolve_parts(live, number, &parts));
+           (!room->resolver || resolve_parts(live, input_number, &parts));
 }
 
 /* ---- which registry ---- */

@@ -402,11 +402,12 @@ void add_shard(struct gateway_request *r, struct value *list, const struct route
     }
 }
 
-bool add_children(struct gateway_request *r, struct value *to, uint64_t closed)
+bool add_children(struct gateway_request *r, struct value *to, uint64_t closed_shard)
 {
-    const struct route_stream *stream = route_stream(r->options->route, (uint32_t)(closed >> 32));
-    const struct route_shard *shard = route_shard(r->options->route, closed);
-    uint32_t parent = (uint32_t)closed;
+    const struct route_stream *stream =
+        route_stream(r->options->route, (uint32_t)(closed_shard >> 32));
+    const struct route_shard *shard = route_shard(r->options->route, closed_shard);
+    uint32_t parent = (uint32_t)closed_shard;
     if (stream == NULL || shard == NULL || shard->phase != WEIR__SHARD_PHASE__SHARD_SEALED ||
         route_next_child(stream, parent, NULL) == NULL) {
         return false;

@@ -173,6 +173,7 @@ static struct db_ledger wanted_ledger(struct queue_change *c, Weir__QueueRow *ro
 static bool gives_way(const struct queue_change *c, const Weir__QueueRow *row, size_t index)
 {
     const Weir__QueueLayout *layout = row->layouts[index];
+    CHECK(layout->n_parts < 64);
     return (layout->emptied | layout->drained) == (UINT64_C(1) << layout->n_parts) - 1 &&
            (row->kind == WEIR__QUEUE_ROW__KIND__STANDARD ||
             (row->kind == WEIR__QUEUE_ROW__KIND__FIFO &&

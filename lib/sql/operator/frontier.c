@@ -104,16 +104,16 @@ static bool cut_at(struct frontier *f, int64_t key)
     return replace(f, at, at, lower);
 }
 
-bool frontier_add(struct frontier *f, struct shard_range range, int64_t now, int64_t time)
+bool frontier_add(struct frontier *f, struct shard_range shard_range, int64_t now, int64_t time)
 {
     const struct peak row = {time, now};
-    range.end = range.end > 0 ? range.end : SHARD_RANGE_END;
+    shard_range.end = shard_range.end > 0 ? shard_range.end : SHARD_RANGE_END;
     frontier_time(f, now);
     shift_peaks(f, now);
     f->peaks[0] = time > f->peaks[0].time ? row : f->peaks[0];
     f->held_until = f->count == 0 ? now + f->idle_ms : f->held_until;
-    size_t at = find_shard(f, range.first);
-    if (at < f->count && shard_range_equal(f->shards[at].range, range)) {
+    size_t at = find_shard(f, shard_range.first);
+    if (at < f->count && shard_range_equal(f->shards[at].range, shard_range)) {
         struct active_shard *shard = &f->shards[at];
         bool was_lowest = shard->latest.time == f->lowest && time > f->lowest;
         shard->latest = time > shard->latest.time ? row : shard->latest;
@@ -121,9 +121,9 @@ bool frontier_add(struct frontier *f, struct shard_range range, int64_t now, int
         if (!was_lowest) {
             return true;
         }
-    } else if (!cut_at(f, range.first) || !cut_at(f, range.end) ||
-               !replace(f, find_shard(f, range.first), find_shard(f, range.end),
-                        (struct active_shard){range, row, now})) {
+    } else if (!cut_at(f, shard_range.first) || !cut_at(f, shard_range.end) ||
+               !replace(f, find_shard(f, shard_range.first), find_shard(f, shard_range.end),
+                        (struct active_shard){shard_range, row, now})) {
         return false;
     }
     review(f, now);

@@ -173,8 +173,10 @@ static void add_reader_period(struct op *op, void *context)
 
 struct period input_period(struct op *input)
 {
-    struct period_walk walk = {.arrival = {{COLUMN_TIME}, 1}, .visits = &(size_t){0}};
+    size_t visits = 0;
+    struct period_walk walk = {.arrival = {{COLUMN_TIME}, 1}, .visits = &visits};
     add_reader_period(input, &walk);
+    /* NOLINTNEXTLINE(clang-analyzer-core.StackAddressEscape): a period has no pointer */
     return walk.period;
 }
 

@@ -4,17 +4,19 @@
 
 enum { PARTITIONS = 64 };
 
-bool overflow_init(struct overflow *o, struct aggregation *g, struct arena *arena)
+bool overflow_init(struct overflow *o, struct aggregation *of_aggregation, struct arena *arena)
 {
-    size_t terms = g->terms->count, width = terms + g->count;
-    o->aggregation = g;
-    map_init(&o->log, g->op);
-    map_init_hashed(&o->groups, g->op);
-    map_init(&o->results, g->op);
+    size_t terms = of_aggregation->terms->count, width = terms + of_aggregation->count;
+    o->aggregation = of_aggregation;
+    map_init(&o->log, of_aggregation->op);
+    map_init_hashed(&o->groups, of_aggregation->op);
+    map_init(&o->results, of_aggregation->op);
     o->row = batch_new(arena, width);
     o->columns = arena_take(arena, (width + 1) * sizeof(struct column *));
     for (size_t i = 0; !arena->failed && i < width; i++) {
-        o->columns[i] = i < terms || g->aggregates[i - terms].argument ? &o->row->columns[i] : NULL;
+        o->columns[i] = i < terms || of_aggregation->aggregates[i - terms].argument
+                            ? &o->row->columns[i]
+                            : NULL;
     }
     return !arena->failed;
 }

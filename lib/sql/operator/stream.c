@@ -234,9 +234,10 @@ bool stream_op_require_time(struct arena *arena, struct op *op, const struct exp
     return stream->timed != NULL;
 }
 
-bool stream_op_subscribe(struct arena *arena, struct op *op, struct op *reader, unsigned side)
+bool stream_op_subscribe(struct arena *arena, struct op *stream_op, struct op *reader,
+                         unsigned side)
 {
-    struct stream *stream = CONTAINER_OF(op, struct stream, op);
+    struct stream *stream = CONTAINER_OF(stream_op, struct stream, op);
     struct subscriber *subscriber = arena_take(arena, sizeof(*subscriber));
     if (!subscriber) {
         return false;

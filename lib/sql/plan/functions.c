@@ -321,21 +321,22 @@ static bool distinct_items(struct table_call *call)
            finish(call, count_by(call, column, true, seconds));
 }
 
-bool plan_table_function(struct planner *planner, const struct node *node, struct relation *out)
+bool plan_table_function(struct planner *planner, const struct node *call_node,
+                         struct relation *out)
 {
     static const char *const names[] = {
         "RANDOM_CUT_FOREST",    "RANDOM_CUT_FOREST_WITH_EXPLANATION", "HOTSPOTS", "GROUP_RANK",
         "TOP_K_ITEMS_TUMBLING", "COUNT_DISTINCT_ITEMS_TUMBLING"};
-    struct table_call call = {.planner = planner, .node = node, .out = out};
+    struct table_call call = {.planner = planner, .node = call_node, .out = out};
     size_t i = 0;
-    while (i < sizeof(names) / sizeof(names[0]) && !is_call(node, names[i])) {
+    while (i < sizeof(names) / sizeof(names[0]) && !is_call(call_node, names[i])) {
         i++;
     }
     if (i == sizeof(names) / sizeof(names[0])) {
         plan_error(
-            planner, node->place,
+            planner, call_node->place,
             "use one of RANDOM_CUT_FOREST, HOTSPOTS, GROUP_RANK, TOP_K_ITEMS_TUMBLING and COUNT_DISTINCT_ITEMS_TUMBLING",
-            "there is no table function %.*s", NAME_ARGUMENTS(node->name));
+            "there is no table function %.*s", NAME_ARGUMENTS(call_node->name));
         return false;
     }
     if (!take_arguments(&call)) {

@@ -159,11 +159,11 @@ static bool judge(struct plan *plan, const struct trial *trial, struct bytes tex
     return true;
 }
 
-bool plan_check_table(struct plan *plan, size_t number, struct bytes file,
+bool plan_check_table(struct plan *plan, size_t table_number, struct bytes file,
                       struct sql_errors *errors)
 {
-    CHECK(number < plan->table_count);
-    const struct plan_table *table = &plan->tables[number];
+    CHECK(table_number < plan->table_count);
+    const struct plan_table *table = &plan->tables[table_number];
     size_t offset;
     const char *encoding = record_encoding(file, &offset);
     if (encoding) {

@@ -256,7 +256,7 @@ struct bytes errors_fault_message(const struct flow_fault *fault, bool with_valu
         [FAULT_OVERFLOW] = "the result does not fit its type",
         [FAULT_INVALID_ARGUMENT] = "invalid argument",
         [FAULT_LATE_ROW] = "the row's time is earlier than that of the previous row",
-        [FAULT_FUTURE] = "the row's time is in the future" FUTURE_ADVICE,
+        [FAULT_FUTURE] = ("the row's time is in the future" FUTURE_ADVICE),
         [FAULT_NO_KEY] = "a computed column of the PRIMARY KEY has no value",
         [FAULT_STEPS] = "the row exceeds",
         [FAULT_UNNEST] = "the rows that UNNEST makes of this row exceed",

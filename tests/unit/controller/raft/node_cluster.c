@@ -57,7 +57,7 @@ static enum status on_restore(void *data, const char *path, uint64_t index, stru
     assert_non_null(file);
     assert_int_equal(fseek(file, 0, SEEK_END), 0);
     self->count = (uint64_t)ftell(file) / 16;
-    rewind(file);
+    assert_int_equal(fseek(file, 0, SEEK_SET), 0);
     assert_int_equal(fread(self->indexes, 8, self->count, file), self->count);
     assert_int_equal(fread(self->commands, 8, self->count, file), self->count);
     assert_int_equal(self->indexes[self->count - 1], index);

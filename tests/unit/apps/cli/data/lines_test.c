@@ -100,7 +100,7 @@ TEST(a_line_that_is_too_long_is_skipped_in_bounded_memory)
     memset(longest, 'x', LINE_MAX_BYTES);
     assert_true(fprintf(file, "%s\n%sx\nafter\n%sx", longest, longest, longest) > 0);
     assert_int_equal(fflush(file), 0);
-    rewind(file);
+    assert_int_equal(fseek(file, 0, SEEK_SET), 0);
     struct source source = {.lines = {.fd = fileno(file), .stop = -1, .bytes_max = LINE_MAX_BYTES}};
     expect_line(&source, "before");
     expect_got(&source, LINES_TOO_LONG);
