@@ -17,7 +17,7 @@ from allowed import Allowed  # noqa: E402
 from cluster import TREE, Failed, alone, arguments_of, expect, run_all, skip_all, with_modules  # noqa: E402
 from markdown import blocks  # noqa: E402
 from old_programs import commit_of, releases  # noqa: E402
-from snippets import Readers, cases_of  # noqa: E402
+from snippets import UPLOADED, Readers, cases_of  # noqa: E402
 
 SNIPPETS = "tests/integration/snippets.py"
 PAGES_AT_ONCE = 4  # they mostly wait
@@ -35,6 +35,8 @@ def pages_of(commit):
                  for block in blocks(os.path.join(old, name))]
     pages = {}
     for typed, block, output in cases_of(found, tables["TYPED"], tables["TYPED_ELSEWHERE"]).values():
+        if typed.ready == tables["UPLOADED"]:  # it looks into objects, which are now encrypted
+            typed = typed._replace(ready=UPLOADED)
         if not any(text in block.text for text in NEEDS_FULL_SETUP):
             pages.setdefault(block.file, []).append((typed, block, output))
     return pages
