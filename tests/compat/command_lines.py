@@ -148,6 +148,8 @@ def lost_fields(old: list[Any], new: list[Any], path: str = "") -> Iterator[str]
     if not kinds(old) & kinds(new):
         yield f"field {path or '.'} was {'/'.join(sorted(kinds(old)))} and is {'/'.join(sorted(kinds(new)))}"
         return
+    if path == ".requestParameters":  # of audit events: they depend on which calls of other lines were the last
+        return
     yield from lost_fields(*([item for value in values if isinstance(value, list) for item in value] for values in (old, new)), path=f"{path}[]")
     for name in sorted({name for value in old if isinstance(value, dict) for name in value}):
         before, after = ([value[name] for value in values if isinstance(value, dict) and name in value] for values in (old, new))

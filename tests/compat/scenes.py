@@ -91,7 +91,6 @@ ANY_ID = r"[0-9a-f]{8}-[0-9a-f-]{27}"
 # The first one that matches counts.
 SCENES = (
     Scene("get .*--follow", edits=adding("--count 1")),
-    Scene("audit --from 1h --stream", edits=adding("--count 10000")),  # the newest few depend on the other lines
     Scene("consume ", "billing", edits=adding("--count 1")),
     Scene("consume-exec", "billing", until="processRecords"),
     Scene("bench", edits=((r"--duration \w+", "--duration 200ms"),)),
