@@ -1,6 +1,7 @@
 /* The layouts of a queue, and the ledgers that hold their parts. A ledger is a stream of one shard
  * that never expires. It is created here without a data key, and takes no records until the active
  * controller has given it one. */
+#include "base/check.h"
 #include "base/cleanup.h"
 #include "base/stream_name.h"
 #include "controller/state/command/archive.h"
