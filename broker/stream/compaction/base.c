@@ -174,7 +174,7 @@ enum status base_read_gap(struct base_read *read, uint64_t end, struct buf *out)
         return STATUS_OK;
     }
     uint8_t batch[BATCH_HEADER_BYTES + EPOCH_START_BYTES];
-    struct batch_header h;
+    struct batch_header h = {0};
     (read->gaps == BASE_GAPS_AS_GAP ? batch_make_removed : batch_make_gap)(
         read->shard, read->offset, end, read->last_ms, batch, &h);
     read->offset = batch_end(&h);

@@ -89,17 +89,14 @@ struct stored_line {
     struct state newest;
 };
 
-#define SITUATIONS(X)                                                                           \
-    X(TAKEOVER)                                                                                 \
-    X(SWITCH)                                                                                   \
-    X(SWITCH_FAILED)                                                                            \
-    X(DRILL)                                                                                    \
-    X(DRILL_DELETED)                                                                            \
-    X(TAKEOVER_FROM_DRILL)                                                                      \
-    X(WAY_BACK)                                                                                 \
-    X(START_CANCELLED)                                                                          \
-    X(CHOSEN_AGAIN) X(CONTROLLER_MISSED_START) X(BROKER_MISSED_TWO_STARTS) X(TAKEOVERS_OVERLAP) \
-        X(RESTART_IN_DRILL) X(BEHIND) X(ENDS_TOLD)
+/* clang-format off */
+#define SITUATIONS(X) \
+    X(TAKEOVER) X(SWITCH) X(SWITCH_FAILED) \
+    X(DRILL) X(DRILL_DELETED) X(TAKEOVER_FROM_DRILL) \
+    X(WAY_BACK) X(START_CANCELLED) X(CHOSEN_AGAIN) \
+    X(CONTROLLER_MISSED_START) X(BROKER_MISSED_TWO_STARTS) X(TAKEOVERS_OVERLAP) \
+    X(RESTART_IN_DRILL) X(BEHIND) X(ENDS_TOLD)
+/* clang-format on */
 #define AS_ENUM(name) SEEN_##name,
 enum situation { SITUATIONS(AS_ENUM) SITUATION_COUNT };
 
