@@ -138,7 +138,7 @@ bool edge_rejects(struct edge *edge, struct op *op, const struct column *const *
 /* The terms never fall, so the first change is found by ever smaller steps. */
 static int64_t end_after(struct edge *edge, int64_t time)
 {
-    enum { DOUBLINGS = 46 }; /* a thousand years */
+    enum { DOUBLINGS = 46 /* a thousand years */, STEPS = 16 };
     union cell *probe = edge->probe->columns[COLUMN_TIME].cells;
     probe[0].integer = time;
     edge->probe->count = DOUBLINGS;
@@ -151,7 +151,7 @@ static int64_t end_after(struct edge *edge, int64_t time)
     }
     int64_t before = probe[change - 1].integer, end = probe[change].integer;
     while (end - before > 1) {
-        int64_t step = (end - before + BATCH_ROWS - 3) / (BATCH_ROWS - 2);
+        int64_t step = (end - before + STEPS - 1) / STEPS;
         size_t count = 1;
         for (int64_t at = before + step; at < end; at += step) {
             probe[count++].integer = at;
