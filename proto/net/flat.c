@@ -61,7 +61,7 @@ static bool unpack_numbers(const ProtobufCMessageDescriptor *type, struct bytes 
 {
     const ProtobufCFieldDescriptor *field = type->fields, *end = end_of_fields(type);
     struct reader reader = {.rest = in};
-    type->message_init(out);
+    protobuf_c_message_init(type, out);
     while (reader.rest.size > 0 && !reader.failed) {
         uint64_t tag = reader_varint(&reader);
         while (field < end && field->id != tag >> 3) {
@@ -149,7 +149,7 @@ void *flat_unpack_list(const ProtobufCMessageDescriptor *type, struct bytes in, 
             return NULL;
         }
     }
-    type->message_init(list);
+    protobuf_c_message_init(type, list);
     MEMBER(size_t, list, field->quantifier_offset) = count;
     MEMBER(void **, list, field->offset) = items;
     return list;
