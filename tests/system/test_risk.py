@@ -125,7 +125,8 @@ def test_disks_that_are_replaced_at_each_green_signal_lose_nothing(c):
             shutil.rmtree(c.groups(name)[0])
             c.local("start", name)
             wait_for(f"{name} is rebuilt", 60, lambda name=name, is_green=is_green: is_green(name))
-            assert not old & {replica["disk_gen"] for shard in c.shards("s") for replica in shard["replicas"] if replica["broker"] == name}
+            shards = c.shards("s")
+            assert not old & {replica["disk_gen"] for shard in shards for replica in shard["replicas"] if replica["broker"] == name}, json.dumps(shards)
     assert sorted(read(c)) == records
 
 
