@@ -130,6 +130,18 @@ def test_disks_that_are_replaced_at_each_green_signal_lose_nothing(c):
     assert sorted(read(c)) == records
 
 
+def probe_of(tmp_path, broker):
+    """The exit code of the chart's probe for a mock broker, while the Service has no other."""
+    with http.server.HTTPServer(("127.0.0.1", 0), broker) as server, socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        (tmp_path / "broker.conf").write_text(f"metrics-listen = 127.0.0.1:{server.server_port}\n")
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        probe = subprocess.run([f"{TREE}/deploy/docker/healthcheck", "--in-service", f"127.0.0.1:{closed.getsockname()[1]}"],
+                               env=dict(os.environ, WEIR_RUN_DIR=str(tmp_path)), check=False)
+        server.shutdown()
+    return probe.returncode
+
+
 @pytest.mark.parametrize("requests", [1, 2])
 def test_a_broker_that_registers_during_the_probe_does_not_pass_with_an_empty_disk(tmp_path, requests):
     paths = []
@@ -142,14 +154,17 @@ def test_a_broker_that_registers_during_the_probe_does_not_pass_with_an_empty_di
             self.send_header("Weir-Reason", "rebuilding" if is_registered else "not_registered")
             self.end_headers()
 
-    with http.server.HTTPServer(("127.0.0.1", 0), Broker) as server, socket.socket() as closed:
-        closed.bind(("127.0.0.1", 0))
-        (tmp_path / "broker.conf").write_text(f"metrics-listen = 127.0.0.1:{server.server_port}\n")
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        probe = subprocess.run([f"{TREE}/deploy/docker/healthcheck", "--in-service", f"127.0.0.1:{closed.getsockname()[1]}"],
-                               env=dict(os.environ, WEIR_RUN_DIR=str(tmp_path)), check=False)
-        server.shutdown()
-    assert (probe.returncode, sorted(paths)) == (1, ["/readyz", "/serving"])
+    assert (probe_of(tmp_path, Broker), sorted(paths)) == (1, ["/readyz", "/serving"])
+
+
+def test_a_broker_that_does_not_say_whether_it_is_ready_does_not_pass(tmp_path):
+    class Broker(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            if self.path == "/serving":
+                self.send_response(200)
+                self.end_headers()
+
+    assert probe_of(tmp_path, Broker) == 1
 
 
 @pytest.mark.cluster(controllers=1, settings=[*SMALL, "copy-bandwidth=1MiB"])

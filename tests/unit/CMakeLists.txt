@@ -64,6 +64,7 @@ weir_test_needs(broker/queue/core/stored WRAP malloc calloc realloc strndup)
 set_source_files_properties(broker/queue/core/stored_test.c PROPERTIES
     COMPILE_DEFINITIONS CORPUS="${CMAKE_SOURCE_DIR}/tests/fuzz/corpus/ledger/")
 weir_test_needs(broker/replica/durable WRAP realloc calloc)
+weir_test_needs(broker/cluster/peers/assigned ALONE LINK proto_route risk SOURCES broker/cluster/peers/assigned.c)
 # The other brokers are the tests' own.
 weir_test_needs(broker/cluster/peers/tips ALONE LINK broker_stream_shard proto_route proto_net
     SOURCES unit/broker/stream/shard/world.c broker/cluster/peers/tips.c)

@@ -42,6 +42,24 @@ void assigned_copies(const struct route *route, const struct route_shard *row, s
     }
 }
 
+/* The shards whose joint configuration still has a lost disk of the broker as an old voter. Until
+ * the new epoch commits, an election needs a majority of the old voters too (R15), so the shard
+ * would stop if it lost another of them. */
+static uint32_t count_joining(const struct route *route, const struct route_broker *broker)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < route_stream_count(route); i++) {
+        const struct route_stream *stream = route_stream_at(route, i);
+        for (uint32_t k = 0; k < stream->shard_count; k++) {
+            const struct route_shard *row = &stream->shards[k];
+            uint32_t at = voter_on(&row->previous, broker->id);
+            count += row->phase != WEIR__SHARD_PHASE__SHARD_DELETED && at < row->previous.count &&
+                     !disk_set_has(&broker->disks, row->previous.disk_gen[at]);
+        }
+    }
+    return count;
+}
+
 const char *assigned_unready(const struct route *route, uint32_t broker, char *why, size_t size)
 {
     const struct replica_id any_disk = {.broker = broker};
@@ -54,6 +72,10 @@ const char *assigned_unready(const struct route *route, uint32_t broker, char *w
             gone++;
             lost += risk_assess(&copies, REPLICAS_PER_SHARD).level == RISK_LOST;
         }
+    }
+    const struct route_broker *own = route_broker(route, broker);
+    if (gone == 0 && own != NULL) {
+        gone = count_joining(route, own);
     }
     /* deploy/docker/healthcheck tells these two apart: the second is true of every broker at once. */
     if (gone > lost) {

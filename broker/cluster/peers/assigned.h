@@ -18,6 +18,6 @@ const struct route_shard *assigned_next(const struct route *route, struct replic
 /* The voters of row->config as far as the metadata tell: CURRENT, OFFLINE or DISK_GONE. */
 void assigned_copies(const struct route *route, const struct route_shard *row, struct copies *out);
 
-/* NULL, unless some are assigned to a disk that the broker no longer has: then a code as for
- * process_options.unready, and `why` has a sentence. */
+/* NULL, unless a disk that the broker no longer has is a voter of some shard, also in the old half
+ * of a joint configuration: then a code as for process_options.unready, and `why` has a sentence. */
 const char *assigned_unready(const struct route *route, uint32_t broker, char *why, size_t size);
