@@ -163,7 +163,7 @@ TYPED = [
     Typed("docs/using/repair.md", "weirctl stream create"),
     Typed("docs/using/repair.md", "from pyiceberg", run='"$TOOL_PREFIXES/iceberg/bin/python" typed', settles=True),
     Typed("docs/using/rejected-records.md", "mkdir"),
-    Typed("docs/using/rejected-records.md", "weir rejected list", settles=True),
+    Typed("docs/using/rejected-records.md", "weirctl rejected list", settles=True),
     Typed("docs/using/queues.md", "weir queue create failed"),
     Typed("docs/using/queues.md", "weir queue peek failed", ready="weir queue peek failed | grep broken"),
     Typed("docs/using/sns.md", "import", run=PYTHON),

@@ -35,6 +35,10 @@ def test_the_manual(program, where):
         for heading in "Producing", "Reading", "asyncio":
             output, errors = finish(program(example(heading)))
             assert output and not errors
+        worker = program(section(PAGE, "asyncio")[1].text)
+        assert next_line(worker).startswith("customer-")
+        worker.send_signal(signal.SIGINT)
+        worker.wait(patient(60))
         client.delete_stream("orders")
 
 
