@@ -67,20 +67,13 @@ def read_api() -> tuple[Named, Named]:
 
 
 def table() -> Iterator[str]:
-    shapes, operations = read_api()
-    yield "| Operation | Required | Optional | Response | Resource | Default quota |"
-    yield "|---|---|---|---|---|---|"
-    for name, op in sorted(operations.items()):
-        members = shapes[op["input"]].get("members", {})
-        must = " ".join(m for m, (_, required) in members.items() if required)
-        may = " ".join(m for m, (_, required) in members.items() if not required)
-        if op["answer"] == "STRUCTURE":
-            answers = " ".join(shapes[op["output"]]["members"])
-        else:
-            answers = {"EMPTY": "nothing", "EVENTS": "a stream of " + op["output"]}[op["answer"]]
-        resource = {"EITHER": "stream, consumer or queue"}.get(op["resource"], op["resource"].lower())
-        yield "| %s | %s | %s | %s | %s | %s |" % (name, must or "–", may or "–", answers, resource,
-                                                  "%d/s%s" % (op["rate"], " per stream" * (op["per"] == "STREAM")) if op["rate"] else "–")
+    by_quota: dict[tuple[int, bool], list[str]] = {}
+    for name, op in sorted(read_api()[1].items()):
+        by_quota.setdefault((op["rate"], op["rate"] > 0 and op["per"] == "STREAM"), []).append(name)
+    yield "| calls a second, by default | operations |"
+    yield "|---|---|"
+    for (rate, is_per_stream), names in sorted(by_quota.items()):
+        yield f"| {rate or 'only the limits of shards, if any'}{' per stream' * is_per_stream} | {', '.join(names)} |"
 
 
 if __name__ == "__main__":

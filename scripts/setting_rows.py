@@ -6,7 +6,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parent.parent
 TEXT = r'"(?:[^"\\]|\\.)*"'
 ROW = re.compile(rf"\bX\(({TEXT}), ({TEXT}), (\w+), ({TEXT}), ({TEXT}), ((?:{TEXT} ?)+),(.*?)(?=\bX\(|$)", re.M)
-DESTINATION_WORDS = {"function": "function, from a stream", "function_from_queue": "function, from a queue"}
+DESTINATION_WORDS = {"function": "a stream's function", "function_from_queue": "a queue's function"}
 
 PAGE = """# Settings of streams and deliveries
 
@@ -30,7 +30,7 @@ needs `weir:OperateCluster`, and so do the limits of a team with a quota.
 ## Deliveries
 
 Creating a delivery needs `firehose:CreateDeliveryStream`, and changing one
-`firehose:UpdateDestination`. An option is refused for a target whose type is not listed.
+`firehose:UpdateDestination`. An option is refused for other targets than those of its row.
 `delivery update --unset NAME,NAME` gives options their defaults.
 
 | option | value | default | meaning | targets | permission on what it names |
@@ -89,7 +89,12 @@ def line(row: Row, *more: str) -> str:
 
 
 def reference() -> str:
+    every = dict.fromkeys(word for row in DELIVERIES for word in row.to)
+
     def targets(row: Row) -> str:
-        return "; ".join(DESTINATION_WORDS.get(word, word) for word in row.to)
+        others = [word for word in every if word not in row.to]
+        is_most = len(others) < len(row.to)
+        words = ", ".join(DESTINATION_WORDS.get(word, word) for word in (others if is_most else row.to))
+        return "all but " * is_most + words.replace(", ".join(DESTINATION_WORDS.values()), "function")
 
     return PAGE.format(streams="\n".join(line(row) for row in STREAMS), deliveries="\n".join(line(row, targets(row)) for row in DELIVERIES))
