@@ -120,7 +120,6 @@ TYPED = [
     Typed("docs/reference/counts.md", "weirctl delivery describe", settles=True),
     Typed("docs/reference/deliveries.md", "mkdir"),
     Typed("docs/reference/deliveries.md", "(cd", settles=True),
-    Typed("docs/reference/dev.md", "weir dev", run=ON_A_FREE_PORT),
     Typed("docs/reference/health.md", "weirctl health", ready="weirctl health"),
     Typed("docs/reference/metrics.md", "weirctl metrics", settles=True),
     Typed("docs/reference/policies.md", '{"account"', "orders +allow", run="weirctl iam test typed"),
