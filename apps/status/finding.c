@@ -10,12 +10,28 @@
 #include "apps/status/codes.def"
 #undef HEALTH_CODE
 
+/* False if all findings are problems. */
+static bool drop_last_warning(struct judge *judge)
+{
+    for (size_t i = judge->count; i-- > 0;) {
+        if (!judge->finding[i].is_problem) {
+            judge->count--;
+            memmove(&judge->finding[i], &judge->finding[i + 1],
+                    (judge->count - i) * sizeof(judge->finding[0]));
+            return true;
+        }
+    }
+    return false;
+}
+
 void judge_add(struct judge *judge, const struct about *about, enum severity severity,
                const char *todo, const char *format, ...)
 {
     if (judge->count == JUDGE_FINDINGS_MAX) {
         judge->left_out++;
-        return;
+        if (severity == WARNING || !drop_last_warning(judge)) {
+            return;
+        }
     }
     struct judge_finding *finding = &judge->finding[judge->count++];
     *finding = (struct judge_finding){.is_problem = severity != WARNING,

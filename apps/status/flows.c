@@ -77,9 +77,10 @@ static bool is_group_in_step(const Weir__Flow *flow)
            flow->oldest_ms < flow->retention_ms / 10;
 }
 
+/* Rejected records are kept, and are reported for weeks: by themselves they come last. */
 static int urgency(const Weir__Flow *flow)
 {
-    return flow_is_dropping(flow) || flow->is_rejecting || flow->has_wrong_table ? FLOW_STATES
+    return flow_is_dropping(flow) || flow->has_full_store || flow->has_wrong_table ? FLOW_STATES
            : flow_has_finding(flow) ? (int)flow_state(flow)
                                     : -1;
 }
@@ -94,7 +95,7 @@ static int most_urgent_first(const void *left, const void *right)
                                     : strcmp(a->detail, b->detail);
 }
 
-static void judge_all(struct judge *judge, Weir__Flows *all, const struct weir_archive *archive)
+void judge_flows(struct judge *judge, Weir__Flows *all, const struct weir_archive *archive)
 {
     size_t shown[FLOW_KINDS + 1] = {0};
     array_sort((void *)all->flows, all->n_flows, sizeof(Weir__Flow *), most_urgent_first);
@@ -138,7 +139,7 @@ enum weir_status flows_check(const struct probe *probe, bool reads_ages, struct 
             read_age(probe, all->flows[i], arena);
         }
     }
-    judge_all(judge, all, archive);
+    judge_flows(judge, all, archive);
     weir_archive_free(archive);
     *out = all;
     return WEIR_OK;

@@ -11,6 +11,9 @@
 /* Adds its findings, if it has any. `archive` makes those of the archive more precise, and may be NULL.
  * Pure. */
 void judge_flow(struct judge *judge, const Weir__Flow *flow, const struct weir_archive *archive);
+/* The same for the 16 most urgent flows of each kind; the others count as left out. Sorts `all`, and
+ * removes the flows without a finding. */
+void judge_flows(struct judge *judge, Weir__Flows *all, const struct weir_archive *archive);
 struct about;
 /* For judge_flow(): those that only an SQL application has. True: one of them explains its error. */
 bool judge_sql(struct judge *judge, const Weir__Flow *flow, const struct about *about);

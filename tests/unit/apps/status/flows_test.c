@@ -93,3 +93,40 @@ TEST(every_kind_is_named_in_every_state_also_one_of_a_newer_release)
         }
     }
 }
+
+TEST(rejected_records_of_many_flows_do_not_hide_one_that_fails)
+{
+    enum { COUNT = 40 };
+    Weir__Flow flow[COUNT], *flows[COUNT];
+    for (size_t i = 0; i < COUNT; i++) {
+        flow[i] = flow_of(FLOW_KIND(DELIVERY));
+        flow[i].is_rejecting = i < COUNT - 1;
+        flow[i].open_rejected = flow[i].is_rejecting ? 1 : 0;
+        flow[i].failing_ms = flow[i].is_rejecting ? 0 : HOUR_MS;
+        flows[i] = &flow[i];
+    }
+    Weir__Flows all = WEIR__FLOWS__INIT;
+    all.flows = flows;
+    all.n_flows = COUNT;
+    judge.count = judge.left_out = 0;
+    judge_flows(&judge, &all, NULL);
+    assert_non_null(strstr(judge.finding[0].what, "is failing"));
+    assert_int_equal(judge.count, 16);
+    assert_int_equal(judge.left_out, COUNT - 16);
+}
+
+TEST(a_problem_takes_the_place_of_a_warning_in_a_full_list)
+{
+    Weir__Flow flow = flow_of(FLOW_KIND(DELIVERY));
+    flow.failing_ms = HOUR_MS;
+    judge.count = judge.left_out = 0;
+    for (size_t i = 0; i <= JUDGE_FINDINGS_MAX; i++) {
+        judge_flow(&judge, &flow, NULL);
+    }
+    flow.failing_ms = 0;
+    flow.dropped = 1;
+    judge_flow(&judge, &flow, NULL);
+    assert_int_equal(judge.count, JUDGE_FINDINGS_MAX);
+    assert_int_equal(judge.left_out, 2);
+    assert_string_equal(judge.finding[JUDGE_FINDINGS_MAX - 1].code, "flow_dropping");
+}
