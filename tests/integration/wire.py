@@ -54,7 +54,7 @@ class Wire:
         self.socket = context.wrap_socket(raw)
         self.input = b""
         if hello:
-            status, text = self.call(HELLO, field(1, cluster) + field(2, name) + field(4, 1) + field(5, 1))
+            status, text = self.call(HELLO, field(1, cluster) + field(2, name) + field(4, 1) + field(5, 1) + field(6, "weir 2.0.0"))
             expect(status == "OK", f"HELLO was answered {status}: {text}")
 
     def send(self, data):

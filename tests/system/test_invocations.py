@@ -340,7 +340,11 @@ def test_a_mapping_stops_when_its_consumer_is_deregistered(cluster, admin, new_f
     admin.kinesis.register_stream_consumer(StreamARN=flow.source, ConsumerName="c")
     flow.send("after")
     witness.start(EventSourceArn=flow.source).wait("after")
-    wait_for("the finding", 90, lambda: "consumer is deregistered" in " ".join(cluster.run("weirctl", "health", check=False).stdout.split()))
+
+    def health():
+        return " ".join(cluster.run("weirctl", "health", check=False).stdout.split())
+
+    wait_until(lambda: "consumer is deregistered" in health(), 90, health)
     assert flow.seen == ["before"]
 
 
