@@ -57,8 +57,13 @@ def bad_messages(t):
     wait_for("it is tried beyond its retries", 30, lambda: t.http.requests["keeps"] >= 4)
     t.wait_for_metric("dropped_total", dropped + 1)
     expect(t.http.requests["drops"] == t.http.requests["redrives"] == 2, f"requests: {t.http.requests}")
-    t.http.wait("keeps", t.publish(topic, "good", 3))
-    t.wait_for_metric("dropped_total", dropped + 2)
+    good = t.publish(topic, "good", 3)
+    t.http.wait("keeps", good)
+    requests = t.http.requests["keeps"]
+    wait_for("it is tried after others were accepted", 30, lambda: t.http.requests["keeps"] >= requests + 2)
+    t.http.status["keeps"] = lambda body: 200
+    t.http.wait("keeps", good + bad)
+    expect(t.metric("dropped_total") == dropped + 1, "a kept message is given up")
     expect("gave up message" in t.cluster.log(WORKER), "the log does not name the message")
 
 

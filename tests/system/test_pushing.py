@@ -69,15 +69,51 @@ def test_failing_messages_hold_up_no_other(admin, topic, subscriber, status):
     wait_for_all(subscriber, numbered("good", 20))
 
 
-def test_health_counts_the_messages_that_are_retried(cluster, admin, topic, subscriber):
+@pytest.mark.parametrize("status", [404, 500])
+def test_health_counts_the_messages_that_are_retried(cluster, admin, topic, subscriber, status):
     def health():
         return " ".join(cluster.run("weirctl", "health", check=False).stdout.split())
 
     subscriber.subscribe(admin.sns, topic, RawMessageDelivery="true", DeliveryPolicy=retries(1, 3000))
-    subscriber.respond = failing(500)
+    subscriber.respond = failing(status)
     publish(admin, topic, [f"{kind} {number}" for number in range(150) for kind in ("bad", "good", "fine")])
     wait_until(lambda: "being retried; up to 150 messages wait" in health(), 90, health)
     assert cluster.json("weirctl", "topic", "describe", topic)["subscriptions"][0]["behind_messages"] == 150
+
+
+@pytest.mark.parametrize("status", [pytest.param(404, marks=pytest.mark.main), 301, 400, 403, 500])
+def test_no_status_costs_a_message(cluster, admin, topic, subscriber, status):
+    """At first the subscriber fails for all messages, and then only for some."""
+    def attempts():
+        return sum(request.body == b"bad 0" for request in subscriber.requests)
+
+    subscriber.subscribe(admin.sns, topic, RawMessageDelivery="true", DeliveryPolicy=retries(0, 1))
+    subscriber.respond = lambda request: status
+    publish(admin, topic, ["bad 0", "good 0"])
+    wait_until(lambda: attempts() >= 2, 60, "the message is not tried again")
+    subscriber.respond = failing(status)
+    for body in numbered("good", 3):
+        before = attempts()
+        publish(admin, topic, [body + " later"])
+        wait_for_all(subscriber, ["good 0", body + " later"])
+        wait_until(lambda before=before: attempts() > before, 60, "the message is given up")
+    cluster.local("kill", "delivery-1")
+    subscriber.respond = lambda request: 200
+    cluster.local("start", "delivery-1")
+    wait_for_all(subscriber, ["bad 0"])
+
+
+def test_a_refusal_is_final_with_a_dead_letter_queue_or_on_request(admin, topic, subscribers):
+    (url, arn), redriving, dropping = new_queue(admin), subscribers(), subscribers()
+    redriving.subscribe(admin.sns, topic, RawMessageDelivery="true", RedrivePolicy=json.dumps({"deadLetterTargetArn": arn}))
+    dropping.subscribe(admin.sns, topic, RawMessageDelivery="true", WeirKeepUndelivered="false")
+    redriving.respond = dropping.respond = failing(404)
+    publish(admin, topic, ["bad"])
+    wait_for_count(admin, url, 1)
+    publish(admin, topic, ["good"])
+    for subscriber in redriving, dropping:
+        wait_for_all(subscriber, ["good"])
+        assert sum(request.body == b"bad" for request in subscriber.requests) == 1
 
 
 def test_a_rejected_confirmation_is_no_lost_message(cluster, admin, topic, subscriber):

@@ -248,7 +248,7 @@ def test_a_topic_is_yielded_without_loss_by_a_worker_whose_requests_an_endpoint_
         senders.append(sender)
         return 403 if sender == senders[0] or request.body == b"forbidden" else 200
 
-    subscriber.subscribe(admin.sns, topic, RawMessageDelivery="true")
+    subscriber.subscribe(admin.sns, topic, RawMessageDelivery="true", WeirKeepUndelivered="false")
     wait_for("both have leases", 60, lambda: all(worker.metric("weir_topic_leases") >= 2 for worker in workers))
     time.sleep(5)  # nothing shows that they have each other's heartbeats
     subscriber.respond = respond

@@ -350,6 +350,8 @@ bool fanout_failed(struct fanout_source *source, uint64_t now_ms, uint64_t offse
     bool keeps = failure.keep_until_ms != 0;
     bool takes_others = (item.is_trial && !source->parked.is_failing) ||
                         (item.is_kept && MUTANT_IS(MUTANT_GIVES_UP_WITHOUT_SUCCESS));
+    /* More would be joined, so that accepted messages were repeated at every trial. */
+    bool is_crowded = source->parked.spans.count >= source->pass->limits->spans / 2;
     struct span span = {.from = offset,
                         .to = offset + 1,
                         .due_ms = failure.retry_ms,
@@ -360,7 +362,7 @@ bool fanout_failed(struct fanout_source *source, uint64_t now_ms, uint64_t offse
     parked_note_failure(&source->parked, now_ms, failure.is_away && keeps);
     if (failure.retry_ms != FANOUT_NONE) {
         span.retries = (uint8_t)min_u64(item.retries + 1U, UINT8_MAX);
-    } else if (!keeps || (takes_others && !failure.is_away)) {
+    } else if (!keeps || (takes_others && is_crowded && !failure.is_away)) {
         return false;
     } else {
         uint64_t pause_ms = item.is_trial ? backoff_ms(TRIAL_MIN_MS, TRIAL_MAX_MS, item.trials) : 1;

@@ -268,7 +268,8 @@ static void on_done(struct push_request *request, const struct push_result *resu
                     result->reason);
         return;
     } else if (result->outcome == PUSH_REJECTED) {
-        send_reject(send, 0, result->reason);
+        send_failed(send, (struct fanout_failure){.retry_ms = FANOUT_NONE}, result->reason);
+        return;
     } else {
         if (result->http_status == 0) {
             source_suspect(send->source);

@@ -76,12 +76,10 @@ def endpoints_fail_for_one_worker(s):
 
 
 def subscriber_rejects_messages(s):
-    """docs/using/topics.md: a message is given up after a 404."""
-    with _failing(s, ["subscriber"], status=404) as failed:
+    """docs/using/topics.md: a message is kept after a 404."""
+    with _failing(s, ["subscriber"], status=404):
         s.stands_still("subscriber")
     s.goes_on()
-    flow = s.flows["subscriber"]
-    flow.may_lose.update(flow.numbers(request.body for request in failed))
 
 
 def consumer_down(s):

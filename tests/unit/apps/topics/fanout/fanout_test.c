@@ -195,6 +195,16 @@ TEST(after_an_outage_one_success_brings_all_kept_messages_and_gives_up_one_at_mo
     expect_end(MESSAGES / 2);
 }
 
+TEST(messages_that_fail_among_accepted_ones_are_kept_while_none_is_repeated)
+{
+    subscribe(odd, kept, 2 * MESSAGES);
+    run_until(UINT64_C(60) * MINUTE_MS);
+    assert_int_equal(s.given_up, 0);
+    s.fails = none;
+    expect_end(MESSAGES);
+    assert_int_equal(s.repeated, 0);
+}
+
 TEST(a_barrier_is_a_batch_of_its_own)
 {
     const uint32_t batches[] = {3, 1, 10, 2};

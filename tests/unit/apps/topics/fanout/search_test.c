@@ -466,6 +466,13 @@ static void assert_noticed(struct bounds with, int mutant, const char *as)
     }
 }
 
+/* With one span, it always has so many that it may give a message up. */
+static const struct bounds crowded = {.messages = 3,
+                                      .owners = 2,
+                                      .open = 1,
+                                      .failures = 2,
+                                      .after = 15};
+
 TEST(a_queue_gets_each_message_once_and_in_order)
 {
     assert_holds(queue);
@@ -476,8 +483,7 @@ TEST(a_queue_gets_each_message_once_and_in_order)
 TEST(an_http_subscriber_gets_each_message_at_least_once)
 {
     assert_holds(http);
-    assert_holds(
-        (struct bounds){.messages = 3, .owners = 2, .open = 1, .failures = 2, .after = 15});
+    assert_holds(crowded);
 }
 
 TEST(a_filter_may_change_between_any_two_messages)
@@ -496,7 +502,7 @@ TEST(each_missing_rule_is_noticed)
     assert_noticed(queue, MUTANT_CHECKPOINT_BEFORE_CURSOR, "would lose");
     assert_noticed(http, MUTANT_CURSOR_WITHOUT_OPEN, "would lose");
     assert_noticed(http, MUTANT_CURSOR_DELETED_EARLY, "would lose");
-    assert_noticed(http, MUTANT_GIVES_UP_WITHOUT_SUCCESS, "given up");
+    assert_noticed(crowded, MUTANT_GIVES_UP_WITHOUT_SUCCESS, "given up");
     assert_noticed(queue, MUTANT_NO_MARKS, "twice");
     assert_noticed(queue, MUTANT_NEWEST_LAYOUT_FIRST, "twice");
 }
