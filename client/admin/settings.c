@@ -157,6 +157,30 @@ enum weir_status admin_has_grown_cached(struct weir_client *client, const char *
     return status;
 }
 
+struct version_lookup {
+    struct broker_calls calls;
+    uint32_t version;
+};
+
+static enum status copy_command_version(struct broker_calls *all, const struct cluster *cluster,
+                                        const struct route_stream *stream, struct error *error)
+{
+    (void)stream;
+    (void)error;
+    CONTAINER_OF(all, struct version_lookup, calls)->version =
+        route_settings(cluster_metadata(cluster))->command_version;
+    return STATUS_OK;
+}
+
+enum weir_status admin_has_version_9_cached(struct weir_client *client, uint32_t timeout_ms,
+                                            bool *out)
+{
+    struct version_lookup lookup = {.calls.prepare = copy_command_version};
+    enum weir_status status = broker_calls_run(client, &lookup.calls, timeout_ms, NULL);
+    *out = lookup.version >= COMMAND_VERSION_9;
+    return status;
+}
+
 struct key_lookup {
     struct broker_calls calls;
     char key[WEIR_RING_KEY_ID_BYTES];

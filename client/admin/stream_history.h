@@ -17,3 +17,6 @@ uint64_t admin_settings_recoveries(const struct weir_stream_settings *settings);
 
 /* Whether the stream's cluster has reached version 9 of commands, so that no server of 1.3 can join. */
 bool admin_settings_has_version_9(const struct weir_stream_settings *settings);
+/* The same without a stream. Blocks and fails as weir_stream_settings_cached(). */
+WEIR_NODISCARD enum weir_status admin_has_version_9_cached(struct weir_client *client,
+                                                           uint32_t timeout_ms, bool *out);

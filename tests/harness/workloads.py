@@ -295,7 +295,7 @@ def postgres(s):
     """An upsert would hide a repetition, so the checker reads what a trigger has seen."""
     database = s.enter_context(contextlib.closing(Postgres(HUB)))
     database.run(ITEM_TABLES)
-    s.ctl("delivery", "target", "create", "postgres", "--postgres", database.url)
+    s.ctl("delivery", "target", "create", "postgres", "--postgres", f"{database.url}?sslmode=disable")
     table_flow(s, "postgres", ONCE | ORDERED, lambda: database.rows("TABLE history ORDER BY arrival"), "--table", "items", "--unique-keys", "n",
                "--interval", "1s")
 

@@ -3,6 +3,7 @@ import argparse
 import importlib
 import os
 import shutil
+import socket
 import subprocess
 import sys
 import time
@@ -72,6 +73,15 @@ def alone():
             sys.stdout.flush()
             os.execvp("unshare", [*command, sys.executable, *sys.argv])
     print("note: no network namespace can be made here, so this test runs in the machine's network", flush=True)
+
+
+def outer_address():
+    """After alone(): an address of this network that is no loopback address, and so stands for another machine."""
+    address = "10.77.255.1"
+    if [name for _, name in socket.if_nameindex()] != ["lo"] or subprocess.run(
+            ["ip", "address", "replace", f"{address}/32", "dev", "lo"], capture_output=True, check=False).returncode != 0:
+        raise Skipped("it needs root, in a network of its own")
+    return address
 
 
 def own_hub(name):

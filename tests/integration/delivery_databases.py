@@ -11,16 +11,17 @@ import pathlib
 import re
 import secrets
 import subprocess
+import unittest.mock
 
-from cluster import Cluster, alone, arguments_of, expect, run_all, wait_until
+from cluster import Cluster, alone, arguments_of, expect, outer_address, run_all, wait_until
 from delivery_trouble import Rig
 from harness.postgres import Postgres, as_somebody, free_port
 from tools import run_main
 
 
-def make_certificate(database, name):
+def make_certificate(database, name, address="127.0.0.1"):
     subprocess.run([*as_somebody(), "openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout",
-                    name + ".key", "-out", name + ".crt", "-days", "2", "-subj", "/CN=" + name, "-addext", "subjectAltName=IP:127.0.0.1"],
+                    name + ".key", "-out", name + ".crt", "-days", "2", "-subj", "/CN=" + name, "-addext", f"subjectAltName=IP:{address}"],
                    check=True, capture_output=True, cwd=database.home)
     return os.path.join(database.home, name + ".crt")
 
@@ -53,6 +54,41 @@ def tls(rig, database):
     rig.wait("sealed", lambda: database.ask("SELECT count(*) FROM sealed WHERE tls"), "2")
     said = rig.ctl("target", "update", "sealed", "--postgres", f"postgresql://sealed@{here}/postgres?sslmode=yes", check=False)
     expect(said.returncode != 0 and "verify-full" in said.stderr, said)
+
+
+def tls_by_default(rig, _):
+    """Another machine gets nothing until it has proved its name, or the URL says otherwise."""
+    def tested(query=""):
+        rig.ctl("target", "update", "far", "--postgres", far.url + query)
+        return rig.ctl("test", "far", check=False).stdout
+
+    def present(certificate):
+        for setting in (f"ssl_cert_file = '{certificate}'", f"ssl_key_file = '{certificate[:-3]}key'", "ssl = on"):
+            far.run(f"ALTER SYSTEM SET {setting}")
+        far.run("SELECT pg_reload_conf()")
+
+    with contextlib.closing(Postgres(outer_address())) as far:
+        misnamed, proper = make_certificate(far, "misnamed"), make_certificate(far, "proper", far.host)
+        far.run("CREATE TABLE far (data text)")
+        rig.ctl("target", "create", "far", "--postgres", far.url)
+        rig.deliver("far", ["secret"], "--target", "far", "--table", "far")
+        rig.waits("far", "the server has no TLS")
+        expect("?sslmode=disable" in tested(), tested())
+        present(proper)
+        rig.waits("far", "cannot be verified")
+        expect("--ca-file, or add ?sslmode=require" in tested() and far.ask("TABLE far") == "", tested())
+        trusted = pathlib.Path(far.home, "trusted.pem")
+        trusted.write_text(pathlib.Path(misnamed).read_text() + pathlib.Path(proper).read_text())
+        with unittest.mock.patch.dict(os.environ, SSL_CERT_FILE=str(trusted)):
+            rig.kill_worker()
+        rig.wait("far", lambda: far.ask("TABLE far"), "secret")
+        present(misnamed)
+        rig.ctl("target", "update", "far", "--max-connections", "7")  # so that no connection is reused
+        wait_until(lambda: "for another name" in tested(), 30, tested)
+        for mode in "require", "disable":
+            expect(": ok" in tested(f"?sslmode={mode}"), mode)
+        rig.ctl("delete", "far")
+    rig.kill_worker()
 
 
 def refused_rows(rig, database):
@@ -156,7 +192,8 @@ def main():
         rig = Rig(cluster)
         database.run("ALTER USER weir SET log_statement = 'all'")
         rig.ctl("target", "create", "db", "--postgres", f"postgresql://weir@127.0.0.1:{database.port}/postgres")
-        cases = [("sslmode means what libpq says", tls), ("refused rows go to the backup alone", refused_rows),
+        cases = [("sslmode means what libpq says", tls), ("another machine needs a certificate", tls_by_default),
+                 ("refused rows go to the backup alone", refused_rows),
                  ("a table's trouble is no fault of the rows", table_in_trouble), ("a corrected definition reaches the rows that wait", corrected),
                  ("commits that fail are given up", failing_commits), ("rejected rows count after a crash in their commit", crash_in_a_commit)]
         return run_all([(name, lambda case=case: case(rig, database)) for name, case in cases], arguments.only)

@@ -1,4 +1,5 @@
 """An upgrade from the last release: what keeps it unfinished, the way back, and its end."""
+import contextlib
 import json
 import os
 import re
@@ -11,6 +12,7 @@ from harness import Administrator, Cluster, wait_for
 from harness.base import expect_throughout
 from harness.clients import error_of, policy
 from harness.oidc import Provider
+from harness.postgres import Postgres
 from harness.queue_load import metric
 from harness.two_sites import two_sites
 from old_programs import programs_of, releases
@@ -199,6 +201,29 @@ def test_deliveries_whose_times_get_one_unit_are_listed(bin_dir, tmp_path):
         cluster.upgrade(bin_dir, finishes=False)
         listed = wait_for("the list", 30, lambda: json.loads(cluster.run("weirctl", "upgrade", "check", "--json", check=False).stdout).get("breaks"))
         assert [(row["code"], row["name"]) for row in listed] == [("time_units", "guessed")]
+
+
+def test_a_database_without_tls_gets_rows_until_the_upgrade_is_finished(bin_dir):
+    """0.0.0.0 leads to this machine, but is no loopback address."""
+    def listed():
+        return json.loads(cluster.run("weirctl", "upgrade", "check", "--json", check=False).stdout).get("breaks")
+
+    with Cluster(programs_of(releases()[-1]), controllers=1, deliveries=1, analysts=0, archivists=0) as cluster, contextlib.closing(Postgres()) as database:
+        cluster.create("orders", 1)
+        far = database.url.replace("127.0.0.1", "0.0.0.0")
+        for name, url in {"far": far, "near": database.url, "chosen": f"{far}?sslmode=disable"}.items():
+            database.run(f"CREATE TABLE {name} (data text)")
+            cluster.run("weirctl", "delivery", "target", "create", name, "--postgres", url)
+            cluster.run("weirctl", "delivery", "create", name, "--stream", "orders", "--target", name, "--table", name, "--interval", "1s")
+        cluster.upgrade(bin_dir, finishes=False)
+        assert [(row["code"], row["name"]) for row in wait_for("the list", 30, listed)] == [("database_tls", "far")]
+        cluster.run("weir", "put", "orders", stdin="first\n")
+        wait_for("the row", 60, lambda: database.ask("TABLE far") == "first")
+        cluster.run("weirctl", "upgrade", "finish")
+        wait_for("the refusal", 60, lambda: "has no TLS" in cluster.run("weirctl", "delivery", "test", "far", check=False).stdout)
+        cluster.run("weir", "put", "orders", stdin="second\n")
+        wait_for("the other rows", 60, lambda: database.ask("SELECT count(*) FROM (TABLE near UNION ALL TABLE chosen) both_tables") == "4")
+        assert database.ask("TABLE far") == "first"
 
 
 @pytest.mark.cluster(controllers=1, controller_settings=["hold-upgrade=true"])

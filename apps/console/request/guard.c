@@ -6,18 +6,13 @@
 
 #include "apps/console/request/routes.h"
 #include "base/address.h"
+#include "base/loopback.h"
 
 static bool is_within(const char *network, const char *host)
 {
     struct network outer, inner;
     return network_parse(bytes_of_string(network), &outer) &&
            network_parse(bytes_of_string(host), &inner) && network_has(&outer, &inner);
-}
-
-bool host_is_loopback(const char *host)
-{
-    return strcasecmp(host, "localhost") == 0 || is_within("127.0.0.0/8", host) ||
-           is_within("::1", host);
 }
 
 enum status site_parse(const char *url, struct site *out, struct error *error)

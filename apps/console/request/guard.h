@@ -13,7 +13,6 @@ struct site {
 
 /* INVALID with a sentence: it is no origin, or plain HTTP beyond loopback. */
 NODISCARD enum status site_parse(const char *url, struct site *out, struct error *error);
-bool host_is_loopback(const char *host);
 
 /* The value of a header that occurs once; else "". */
 struct bytes guard_header(const struct http_request *request, const char *name);

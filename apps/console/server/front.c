@@ -8,6 +8,7 @@
 #include "apps/console/server/manual.h"
 #include "apps/console/web/assets.h"
 #include "base/address.h"
+#include "base/loopback.h"
 #include "lib/gzip/gzip.h"
 #include "proto/net/stream.h"
 

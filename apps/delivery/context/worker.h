@@ -76,6 +76,7 @@ struct worker {
     size_t waiting_count;
     struct worker_watch watch;
     uint64_t swept_revision; /* reconcile.c's */
+    bool is_upgraded;        /* ditto: the cluster's upgrade is known to be finished */
     uint64_t reported_ms;
     struct members members;
     struct schema_fetches *fetches; /* schemas.c's; NULL: there has been no registry */

@@ -8,6 +8,7 @@
 
 #include "apps/delivery/record/reason.h"
 #include "base/cleanup.h"
+#include "base/loopback.h"
 #include "base/sha256.h"
 #include "base/system_cas.h"
 
@@ -82,8 +83,6 @@ static enum status read_url(const struct target *target, struct url *out, struct
                  {"target_session_attrs", out->session, sizeof(out->session)}};
     PQconninfoOption *options = PQconninfoParse(target->url, NULL);
     bool good = options != NULL;
-    (void)snprintf(out->ssl, sizeof(out->ssl), "%s",
-                   target->authority[0] != '\0' ? "verify-full" : "prefer");
     for (PQconninfoOption *o = options; o != NULL && o->keyword != NULL; o++) {
         for (size_t i = 0; i < sizeof(known) / sizeof(known[0]) && o->val != NULL; i++) {
             if (strcmp(o->keyword, known[i].name) == 0) {
@@ -107,6 +106,7 @@ struct addresses {
     char hosts[ADDRESSES_MAX * HOST_BYTES], numbers[ADDRESSES_MAX * ADDRESS_BYTES];
     char ports[ADDRESSES_MAX * WORD_BYTES];
     size_t count;
+    bool has_remote; /* one of them is not a loopback address */
 };
 
 static void add_item(char *list, size_t size, const char *item)
@@ -136,6 +136,7 @@ static enum status resolve(const struct sql *sql, const struct target *target, c
             add_item(out->numbers, sizeof(out->numbers), number);
             add_item(out->ports, sizeof(out->ports), port);
             out->count++;
+            out->has_remote |= !host_is_loopback(number);
         }
     }
     freeaddrinfo(list);
@@ -168,6 +169,39 @@ static enum status resolve_all(const struct sql *sql, const struct target *targe
 }
 
 /* ---- to connect ---- */
+
+static atomic_bool is_upgrading;
+
+void sql_set_upgrading(bool is_so)
+{
+    atomic_store(&is_upgrading, is_so);
+}
+
+/* Without sslmode in the URL. */
+static const char *default_ssl_mode(const struct target *target, const struct addresses *addresses)
+{
+    return target->authority[0] != '\0' || (addresses->has_remote && !atomic_load(&is_upgrading))
+               ? "verify-full"
+               : "prefer";
+}
+
+/* Finds in libpq's message why it does not trust a server. NULL: it has failed for another reason. */
+static const char *explain_distrust(const char *message)
+{
+    static const char *const causes[][2] = {
+        {"does not support SSL",
+         "the server has no TLS. Switch it on there, or add ?sslmode=disable to the URL to send the password and the records in plaintext"},
+        {"does not match host name",
+         "the server's certificate is for another name. Put that name into the URL, or add ?sslmode=require to trust any server"},
+        {"certificate",
+         "the server's certificate cannot be verified. Give the target its CA with --ca-file, or add ?sslmode=require to the URL to trust any server"}};
+    for (size_t i = 0; i < sizeof(causes) / sizeof(causes[0]); i++) {
+        if (strstr(message, causes[i][0]) != NULL && strstr(message, "FATAL") == NULL) {
+            return causes[i][1];
+        }
+    }
+    return NULL;
+}
 
 /* libpq reads certificates from files only. Returns a descriptor to close afterwards, or -1. */
 static int ca_file(const struct target *target, const struct url *url, char out[HOST_BYTES])
@@ -232,7 +266,8 @@ static void identity_of(const struct target *target, uint8_t out[POOL_IDENTITY_B
     for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
         sha256_add(&hash, bytes_of(parts[i], strlen(parts[i]) + 1));
     }
-    const uint64_t numbers[] = {target->type, target->is_given, target_max_connections(target)};
+    const uint64_t numbers[] = {target->type, target->is_given, target_max_connections(target),
+                                atomic_load(&is_upgrading)};
     sha256_add(&hash, bytes_of(numbers, sizeof(numbers)));
     sha256_end(&hash, out);
 }
@@ -246,11 +281,18 @@ static enum status connect_anew(struct sql *sql, const struct target *target, st
     if (status != STATUS_OK) {
         return status;
     }
+    bool has_no_tls_options = url.ssl[0] == '\0' && target->authority[0] == '\0';
+    if (url.ssl[0] == '\0') {
+        (void)snprintf(url.ssl, sizeof(url.ssl), "%s", default_ssl_mode(target, &addresses));
+    }
     sql->conn = open_connection(target, &url, &addresses);
     if (PQstatus(sql->conn) != CONNECTION_OK) {
         const char *text = sql->conn == NULL ? "out of memory" : PQerrorMessage(sql->conn);
-        status = error_set(error, STATUS_UNAVAILABLE, "%s: %.*s", target->url,
-                           (int)strcspn(text, "\n"), text);
+        const char *distrust = has_no_tls_options ? explain_distrust(text) : NULL;
+        status = distrust != NULL
+                     ? error_set(error, STATUS_UNAVAILABLE, "%.100s: %s", target->url, distrust)
+                     : error_set(error, STATUS_UNAVAILABLE, "%s: %.*s", target->url,
+                                 (int)strcspn(text, "\n"), text);
     }
     return status;
 }

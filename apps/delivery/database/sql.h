@@ -11,6 +11,10 @@
 
 struct sql; /* what a thread keeps from window to window; it borrows connections from pool.h */
 
+/* For the whole process, from any thread. While an upgrade from 1.3 is not finished, a URL without
+ * sslmode means `prefer`, as it did there. At first it is false. */
+void sql_set_upgrading(bool is_so);
+
 /* As sink_new(). */
 struct sql *sql_new(const struct guard *guard, const atomic_bool *stop);
 void sql_free(struct sql *sql); /* NULL is fine */

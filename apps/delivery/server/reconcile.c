@@ -3,12 +3,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "apps/delivery/database/sql.h"
 #include "apps/delivery/destination/list.h"
 #include "apps/delivery/function/function.h"
 #include "apps/delivery/redrive/redrives.h"
 #include "apps/delivery/running/running.h"
 #include "apps/delivery/server/server.h"
 #include "base/clock.h"
+#include "client/admin/stream_history.h"
 
 enum { REFUSED_AGAIN_MS = 2000 };
 
@@ -109,6 +111,14 @@ static bool apply_releases(struct worker *worker)
     return true;
 }
 
+static void follow_upgrade(struct worker *worker)
+{
+    if (!worker->is_upgraded && admin_has_version_9_cached(worker->client, WORKER_POLL_MS,
+                                                           &worker->is_upgraded) == WEIR_OK) {
+        sql_set_upgrading(!worker->is_upgraded);
+    }
+}
+
 static bool on_definitions(void *context, const struct weir_definitions *list)
 {
     struct worker *worker = context;
@@ -160,6 +170,7 @@ void deliveries_reconcile(void *context)
         memory_make_room(CONTAINER_OF(node, struct delivery, node));
     }
     deliveries_report(worker, now_ms);
+    follow_upgrade(worker);
     if (worker_poll(&worker->watch)) {
         members_assign(worker, now_ms);
         retries_poll(worker, now_ms);

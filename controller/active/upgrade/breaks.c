@@ -1,9 +1,15 @@
 #include "controller/active/upgrade/breaks.h"
 
+#include <stdio.h>
+
 #include "base/cleanup.h"
+#include "base/loopback.h"
+#include "base/split.h"
 #include "base/stream_name.h"
 #include "controller/active/definitions/definitions.h"
+#include "controller/context/definitions.h"
 #include "lib/delivery/spec/spec.h"
+#include "lib/delivery/spec/target.h"
 #include "lib/iam/github.h"
 #include "lib/iam/rights/rights.h"
 
@@ -136,6 +142,48 @@ static void add_time_units(struct controller *c, const char *name, const struct 
 void time_units_breaks(struct controller *c, struct breaks *found)
 {
     check_deliveries(c, found, add_time_units);
+}
+
+/* Of postgresql://HOST[:PORT][,HOST...]/DATABASE. Only workers resolve names, so those count too. */
+static bool may_have_remote_host(const char *url)
+{
+    const char *hosts = strstr(url, "://") + strlen("://");
+    bool may = strstr(hosts, "host=") != NULL;
+    for (struct bytes rest = bytes_of(hosts, strcspn(hosts, "/")); rest.size > 0 && !may;) {
+        struct bytes server = bytes_split(&rest, ',');
+        bool has_brackets = server.size > 0 && server.data[0] == '[';
+        server = bytes_of(server.data + has_brackets, server.size - has_brackets);
+        server = bytes_split(&server, has_brackets ? ']' : ':');
+        char host[TARGET_PATH_BYTES];
+        (void)snprintf(host, sizeof(host), "%.*s", (int)server.size, (const char *)server.data);
+        may = !host_is_loopback(host);
+    }
+    return may;
+}
+
+static void add_database_tls(struct controller *c, const char *name, const struct spec *spec,
+                             struct breaks *found)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    struct bytes body = definition_body(c, spec->own_target ? TARGET_OWN_KIND : TARGET_KIND,
+                                        spec->target, &arena, NULL);
+    struct target *target = arena_take(&arena, sizeof(*target));
+    found->arena->failed |= arena.failed;
+    if (!arena.failed && target_parse(body, target, &(struct error){0}) == STATUS_OK &&
+        target_traits(target)->is_database && target->authority[0] == '\0' &&
+        strstr(target->url, "sslmode=") == NULL && may_have_remote_host(target->url)) {
+        breaks_add(found, "delivery", name,
+                   "it will wait unless its database has TLS, with a certificate for its name from "
+                   "one of the workers' system CAs. To check that now, add ?sslmode=verify-full to "
+                   "%s. Otherwise give the target --ca-file, or choose ?sslmode=require (any "
+                   "server) or ?sslmode=disable (plaintext)",
+                   spec->own_target ? "its ClusterJDBCURL" : "its target's URL");
+    }
+}
+
+void database_tls_breaks(struct controller *c, struct breaks *found)
+{
+    check_deliveries(c, found, add_database_tls);
 }
 
 void github_trust_breaks(struct controller *c, struct breaks *found)
