@@ -13,7 +13,8 @@
 #define PROCESS_CONFIG_KEYS                                                                  \
     KEY("metrics-listen", CONFIG_STRING, metrics_listen, "",                                 \
         "HOST:PORT for /metrics, /healthz, /serving and /readyz over HTTP, without "         \
-        "authentication; a port alone: on 127.0.0.1; empty: disabled"),                      \
+        "authentication; a port alone: on 127.0.0.1; :PORT: on all addresses, but "          \
+        "/metrics only over loopback; empty: disabled"),                                     \
         KEY("log-level", CONFIG_STRING, log_level, "info", "error, warning, info or debug"), \
         KEY("log-format", CONFIG_STRING, log_format, "text", "text or json")
 

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/config.h"
+#include "base/loopback.h"
 #include "lib/http/http.h"
 
 enum { ADDRESS_BYTES = HOST_BYTES + 8 };
@@ -12,6 +13,7 @@ struct pages {
     struct pages_options options;
     struct http_server *server;
     uint16_t port;
+    bool is_private; /* other machines get only the statuses of the health checks */
 };
 
 static struct http_limits page_limits(void)
@@ -70,6 +72,20 @@ static void send_page(struct http_request *request, struct page *page)
     http_respond(request, page->status, headers, count, &page->body);
 }
 
+static void answer_other_machine(const struct pages *pages, const char *path, struct page *out)
+{
+    static const char refusal[] = "Only the process's own machine may read this page. To allow "
+                                  "others, add an address to its metrics-listen.\n";
+    if (strcmp(path, "/healthz") == 0 || strcmp(path, "/serving") == 0 ||
+        strcmp(path, "/readyz") == 0) {
+        pages->options.answer(pages->options.data, path, out);
+        buf_release(&out->body); /* a reason can have names */
+    } else {
+        out->status = 403;
+        status_ignore(buf_append(&out->body, refusal, strlen(refusal)), "the status says enough");
+    }
+}
+
 static void on_request(struct http_request *request, void *data)
 {
     const struct pages *pages = data;
@@ -78,7 +94,11 @@ static void on_request(struct http_request *request, void *data)
         char path[PAGE_PATH_BYTES] = "";
         memcpy(path, request->path.data, request->path.size);
         page.status = 404;
-        pages->options.answer(pages->options.data, path, &page);
+        if (pages->is_private && !host_is_loopback(request->source)) {
+            answer_other_machine(pages, path, &page);
+        } else {
+            pages->options.answer(pages->options.data, path, &page);
+        }
     }
     send_page(request, &page);
 }
@@ -89,8 +109,8 @@ NODISCARD static enum status split_address(const char *address, char host[ADDRES
                                            uint16_t *out_port)
 {
     const char *colon = strrchr(address, ':'), *digits = colon == NULL ? address : colon + 1;
-    const char *begin = colon == NULL ? "127.0.0.1" : address;
-    size_t size = colon == NULL ? strlen(begin) : (size_t)(colon - address);
+    const char *begin = colon == NULL ? "127.0.0.1" : colon == address ? "0.0.0.0" : address;
+    size_t size = begin != address ? strlen(begin) : (size_t)(colon - address);
     struct error why;
     if (size >= 2 && begin[0] == '[' && begin[size - 1] == ']') {
         begin++;
@@ -122,6 +142,7 @@ enum status pages_open(const struct pages_options *options, const char *address,
         return error_set(error, STATUS_NO_MEMORY, "out of memory");
     }
     pages->options = *options;
+    pages->is_private = address[0] == ':';
     pages->server = http_server_open(&(struct http_options){
         .loop = options->loop, .limits = page_limits(), .handlers = &handlers, .data = pages});
     enum status status = pages->server == NULL ? error_set(error, STATUS_NO_MEMORY, "out of memory")

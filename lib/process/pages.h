@@ -30,8 +30,9 @@ struct pages_options {
 
 struct pages;
 
-/* `address`: "127.0.0.1:9311", "[::1]:9311", or a port alone for 127.0.0.1. INVALID, IO, NO_MEMORY
- * with a sentence. */
+/* `address`: "127.0.0.1:9311", "[::1]:9311", or a port alone for 127.0.0.1. With ":9311" it listens on
+ * all IPv4 addresses, but other machines get only the statuses of the health checks. INVALID, IO,
+ * NO_MEMORY with a sentence. */
 NODISCARD enum status pages_open(const struct pages_options *options, const char *address,
                                  struct pages **out, struct error *error);
 uint16_t pages_port(const struct pages *pages);

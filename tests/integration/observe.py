@@ -14,7 +14,7 @@ import sys
 import tarfile
 import tempfile
 
-from cluster import TREE, Cluster, alone, arguments_of, expect, patient, run_all, wait_for, wait_until, with_modules
+from cluster import TREE, Cluster, alone, arguments_of, expect, outer_address, patient, run_all, wait_for, wait_until, with_modules
 from harness.feeder import Feeder
 from terminal import read_until
 
@@ -40,8 +40,8 @@ class Observe:
         cluster.create(STREAM, 4)
         cluster.wait_in_sync(STREAM)
 
-    def get(self, name, path, method="GET"):
-        connection = http.client.HTTPConnection("127.0.0.1", self.ports[name], timeout=5)
+    def get(self, name, path, method="GET", host="127.0.0.1"):
+        connection = http.client.HTTPConnection(host, self.ports[name], timeout=5)
         connection.request(method, path)
         answer = connection.getresponse()
         body = answer.read().decode()
@@ -102,6 +102,18 @@ assert client.get_records(ShardIterator=it)["Records"]
         for path in ("/", "/metrics", "/healthz", "/serving", "/readyz"):
             expect(self.get("controller-1", path, "HEAD") == (self.get("controller-1", path)[0], ""), f"HEAD {path}")
         expect('href="/serving"' in self.get("broker-1", "/")[1], "the index page")
+
+    def other_machines(self):
+        outer, name = outer_address(), "broker-1"
+        self.cluster.configure(name, f"metrics-listen = 0.0.0.0:{self.ports[name]}")
+        wait_for("another machine reads the stream's name", 30, lambda: STREAM in self.get(name, "/metrics", host=outer)[1])
+        self.cluster.configure(name, f"metrics-listen = :{self.ports[name]}")
+        for path in "/healthz", "/serving", "/readyz":
+            wait_for(path, 30, lambda path=path: self.get(name, path, host=outer) == (200, "OK\n"))
+        for path in "/", "/metrics", "/metrics/clients":
+            status, body = self.get(name, path, host=outer)
+            expect(status == 403 and "metrics-listen" in body, f"{path}: {status} {body}")
+        expect(self.page(name), "its own machine gets no metrics")
 
     def documented(self):
         """docs/reference/metrics.md has all there is, and nothing else."""
@@ -303,6 +315,7 @@ def main():
             ("readiness ends when a broker is frozen", observe.frozen_follower),
             ("elections are no records", observe.sizes),
             ("readiness of controllers", observe.controller_readiness),
+            ("other machines get only the health checks", observe.other_machines),
             ("no process reported a defect", cluster.no_reports),
         ])
         if result:

@@ -51,6 +51,11 @@ def office(tmp_path, pytestconfig):
     return office
 
 
+def test_no_other_machine_may_read_the_metrics(office):
+    files = list(office.etc(HOSTS[0]).glob("*.conf"))
+    assert len(files) == 6 and all(re.search(r"^metrics-listen = :93\d1$", path.read_text(), re.M) for path in files)
+
+
 def test_renewals_change_only_certificates(office):
     for day in 350, 3000, 4000:
         before = office.files()

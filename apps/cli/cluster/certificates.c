@@ -34,8 +34,10 @@ enum {
     URL_BYTES = HOST_BYTES + 32,
 };
 
-#define METRICS_LINES \
-    "# /metrics and health checks, without authentication.\nmetrics-listen = 0.0.0.0:%d\n"
+#define METRICS_LINES                                                                             \
+    "# Health checks for all machines, and /metrics for this one. Put 0.0.0.0 before the colon\n" \
+    "# to let others read the metrics too. They have no authentication, and name every stream.\n" \
+    "metrics-listen = :%d\n"
 
 struct job {
     const struct program *program;

@@ -308,7 +308,7 @@ TEST_IN(set_up, tear_down, who_comes_beyond_the_limit_is_turned_away)
 TEST_IN(set_up, tear_down, addresses_are_checked)
 {
     struct bench *bench = *state;
-    static const char *const bad[] = {"a:b",      ":9311",   "127.0.0.1:", "127.0.0.1:65536",
+    static const char *const bad[] = {"a:b",      ":",       "127.0.0.1:", "127.0.0.1:65536",
                                       "::1:9311", "[]:9311", "port"};
     const struct pages_options options = {.loop = bench->loop, .answer = answer, .data = bench};
     struct pages *pages = NULL;
