@@ -4,13 +4,14 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#include "base/date.h"
 #include "lib/record/numeral.h"
 
-enum { UNIT_BUCKETS = 64, LAST_DAYS_S = 3 * 86400 };
+enum { UNIT_BUCKETS = 64, LAST_DAYS_S = 3 * DAY_S };
 
 static const int64_t YEAR_1_S = -62135596800, YEAR_10000_S = 253402300800;
 static const int64_t YEAR_2106_S = 4300000000, YEAR_2286_S = 10000000000;
-static const int64_t YEAR_1973_MS = 100000000000;
+static const int64_t YEAR_1973_MS = 100000000000, YEAR_2001_S = 1000000000;
 
 static const char failed[] = "the unit of its column cannot be looked up";
 static const char in_doubt[] = "the unit of this Unix time is in doubt";
@@ -105,6 +106,18 @@ static bool is_end_of_time(int128 value, int128 per_second)
                                               value < YEAR_10000_S * per_second);
 }
 
+/* In the next finer unit, the same number is within 50 days of 1970-01-01. That is likely for the first
+ * hours of a clock that was never set, and for a midnight, unless it is otherwise from 2001 to 2038. */
+static struct evidence shown_in(enum time_unit unit, int128 value, int128 per_second)
+{
+    const int128 seconds = value / per_second, size = seconds < 0 ? -seconds : seconds;
+    const bool is_midnight = size < YEAR_2106_S && value % (per_second * 1000 * DAY_S) == 0;
+    return size < YEAR_1973_MS / 1000 ||
+                   (is_midnight && (seconds < YEAR_2001_S || seconds > INT32_MAX))
+               ? (struct evidence){.possible = 3U << unit}
+               : (struct evidence){.unit = unit};
+}
+
 static struct evidence weigh_count(int128 value)
 {
     const int128 size = value < 0 ? -value : value;
@@ -112,7 +125,7 @@ static struct evidence weigh_count(int128 value)
         return (struct evidence){.possible = 1U << TIME_UNIT_SECONDS | 1U << TIME_UNIT_MILLIS};
     }
     if (size < YEAR_2106_S || value == YEAR_1_S) {
-        return (struct evidence){.unit = TIME_UNIT_SECONDS};
+        return shown_in(TIME_UNIT_SECONDS, value, 1);
     }
     if (size < YEAR_1973_MS) {
         return (struct evidence){.possible = (size < YEAR_2286_S ? 1U << TIME_UNIT_SECONDS : 0) |
@@ -121,7 +134,7 @@ static struct evidence weigh_count(int128 value)
     int128 per_second = 1000;
     for (enum time_unit unit = TIME_UNIT_MILLIS; unit < TIME_UNIT_NANOS; unit++) {
         if (size < YEAR_2106_S * per_second || is_end_of_time(value, per_second)) {
-            return (struct evidence){.unit = unit};
+            return shown_in(unit, value, per_second);
         }
         if (size < YEAR_10000_S * per_second) {
             return (struct evidence){.possible = 3U << unit}; /* or the 1970s in the next unit */
