@@ -327,6 +327,29 @@ def test_a_tombstone_deletes_by_its_decoded_key(flow, readers, has_key_in_value)
     assert readers.rows(str(flow.folder), "duckdb") == [{"id": "d", "age": 30}]
 
 
+def test_a_number_that_looks_like_a_row_deletes_none(flow, readers):
+    value, key = flow.registry.add(ID_AND_NOTE), flow.registry.add(avro_record("Key", id="long"))
+    like_row, genuine = value + avro(100, ""), key + avro(10_000)
+    assert len(like_row) == len(genuine) == 8  # as LongSerializer's keys
+    flow.put(*(value + avro(number, f"n{number}") for number in (100, 10_000)))
+    flow.deliver("directory", "--unique-keys", "id")
+    flow.counts(2)
+    flow.put((like_row, None), (genuine, None))
+    flow.counts(3, rejected=1)
+    assert "LongSerializer" in flow.rig.cluster.run("weir", "rejected", "list", "--delivery", flow.name).stdout
+    assert readers.rows(str(flow.folder), "duckdb") == [note(100)]
+
+
+def test_the_bytes_of_a_key_are_no_schema_id(flow, readers):
+    value, numbers = flow.registry.add(ID_AND_NOTE), (7, 20_000_000, 1_769_940_000_000, 1_769_940_000_001)
+    flow.put(*((number.to_bytes(8), value + avro(number, f"n{number}")) for number in numbers))
+    flow.deliver("directory", "--unique-keys", "k", "--metadata", "k=key-bytes")
+    flow.counts(4)
+    flow.put(*((number.to_bytes(8), None) for number in numbers[:3]))
+    flow.counts(7)
+    assert [row["id"] for row in readers.rows(str(flow.folder), "duckdb")] == [numbers[3]]
+
+
 # ---- without a registry ----
 
 

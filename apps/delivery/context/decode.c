@@ -4,6 +4,7 @@
 #include "apps/delivery/record/tombstone.h"
 #include "lib/delivery/spec/metadata.h"
 #include "lib/record/details.h"
+#include "lib/record/scan.h"
 
 void decoding_release(struct decoding *room)
 {
@@ -11,16 +12,34 @@ void decoding_release(struct decoding *room)
     buf_release(&room->key);
 }
 
-static bool needs_key(const struct spec *spec, struct bytes value)
+static bool has_key_column(const struct spec *spec)
 {
     struct metadata_columns columns = {.count = 0};
-    bool needs = tombstone_applies(spec, value);
+    bool has = false;
     status_ignore(metadata_parse(spec->metadata, &columns, NULL), "spec_check() has parsed it");
     for (size_t i = 0; i < columns.count; i++) {
-        needs |= columns.column[i].source == METADATA_KEY ||
-                 columns.column[i].source == METADATA_KEY_FIELD;
+        has |= columns.column[i].source == METADATA_KEY ||
+               columns.column[i].source == METADATA_KEY_FIELD;
     }
-    return needs;
+    return has;
+}
+
+/* Kafka's LongSerializer writes a number from 2^24 to 2^48 like a schema's ID and three bytes of data. */
+static bool may_be_long(const struct framing *key)
+{
+    return key->header == NULL && key->kind == FRAMING_CONFLUENT && key->payload.size == 3;
+}
+
+static size_t count_members(struct bytes text)
+{
+    struct json_reader json = scan_of(text, NULL);
+    struct scan_string name;
+    size_t count = 0;
+    for (bool more = json_take(&json, '{');
+         more && scan_name(&json, &name) && scan_value(&json, NULL); more = json_take(&json, ',')) {
+        count++;
+    }
+    return count;
 }
 
 /* As registry_decode(), into an emptied buffer. */
@@ -96,18 +115,31 @@ enum status record_decode(const struct spec *spec, struct registry *registry, ui
     enum status status = has_framed_value
                              ? decode_value(spec, registry, &value, wait_ms, room, &decoded, error)
                              : STATUS_NOT_FOUND;
-    if ((status == STATUS_OK || status == STATUS_NOT_FOUND) && has_framed_key &&
-        needs_key(spec, status == STATUS_OK ? decoded.value : record->data)) {
-        part = "key";
-        status = decode_part(registry, &key, wait_ms, &room->key, NULL, error);
-        record->key.text = status == STATUS_OK ? buf_bytes(&room->key) : record->key.text;
+    bool is_in_doubt = false;
+    if ((status == STATUS_OK || status == STATUS_NOT_FOUND) && has_framed_key) {
+        size_t named = tombstone_applies(spec, status == STATUS_OK ? decoded.value : record->data)
+                           ? tombstone_key_count(spec)
+                           : 0;
+        if (named > 0 || has_key_column(spec)) {
+            part = "key";
+            is_in_doubt = may_be_long(&key);
+            status = decode_part(registry, &key, wait_ms, &room->key, NULL, error);
+            if (status == STATUS_OK && is_in_doubt && named > 0 &&
+                count_members(buf_bytes(&room->key)) > named) {
+                status = error_set(error, STATUS_INVALID,
+                                   "its schema has fields that are no unique keys");
+            }
+            record->key.text = status == STATUS_OK ? buf_bytes(&room->key) : record->key.text;
+        }
     }
     if (registry_must_wait(status)) {
         return status;
     }
     if (status == STATUS_INVALID) {
-        (void)error_set(&room->failure, status, "The record's %s cannot be read: %s%s", part,
-                        error->text, registry == NULL ? " by --registry" : "");
+        (void)error_set(&room->failure, status, "The record's %s cannot be read: %s%s%s", part,
+                        error->text, registry == NULL ? " by --registry" : "",
+                        is_in_doubt ? ". For LongSerializer's keys, use --metadata COLUMN=key-bytes"
+                                    : "");
         decoded.failure = room->failure.text;
     }
     record->decoded = decoded;

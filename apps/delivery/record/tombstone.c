@@ -51,6 +51,12 @@ static size_t list_key_columns(const struct spec *spec, struct key_column out[SP
     return count;
 }
 
+size_t tombstone_key_count(const struct spec *spec)
+{
+    struct key_column columns[SPEC_UNIQUE_KEYS_MAX];
+    return list_key_columns(spec, columns);
+}
+
 enum status tombstone_write(const struct spec *spec, struct record_key key, struct json *out,
                             struct error *error)
 {

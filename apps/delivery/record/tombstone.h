@@ -8,6 +8,9 @@
 /* Whether the record is such a deletion for this delivery. */
 bool tombstone_applies(const struct spec *spec, struct bytes record);
 
+/* How many unique keys a deletion takes from its record's key: those that are no metadata columns. */
+size_t tombstone_key_count(const struct spec *spec);
+
 /* Writes the deletion as lib/record/change.h has it, without the unique keys that are metadata columns.
  * VALIDATION with a reason; NO_MEMORY. */
 NODISCARD enum status tombstone_write(const struct spec *spec, struct record_key key,
