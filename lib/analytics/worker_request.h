@@ -8,7 +8,7 @@
  *   {"application": NAME,             the result is the next body of that application, with empty
  *    "version": 0 if it is new,       texts in "sql", "api" and "tables", since a report is small
  *    "sql": …, "code_offset": …,
- *    "now_ms": …,
+ *    "now_ms": …, "is_first_run": whether it is started, and has never run,
  *    "loss": "ACCEPT" or "REFUSE" that of state, or nothing to warn of it,
  *    "start": "NOW", "TRIM_HORIZON", or nothing to continue}
  *

@@ -164,6 +164,23 @@ def test_a_restart_at_latest_keeps_the_open_window_whole(cluster):
     assert wait_for("the row", 60, lambda: scene.rows("open")) == [(7,)]
 
 
+@main
+def test_a_start_at_latest_drops_no_total_without_consent(cluster):
+    scene = Scene(cluster, {"total": TOTAL})
+    scene.put([0, 3])
+    wait_for("the total", 60, lambda: scene.rows("total") == [(0, 1), (0, 2)])
+    for verb in "update", "start":
+        assert "needs --accept-loss" in scene.control(verb, "total", "--from", "latest", "--dry-run").stdout
+        refused = scene.control(verb, "total", "--from", "latest", check=False)
+        assert refused.returncode != 0 and "would lose the state of the running aggregate of line 1" in refused.stderr
+    scene.control("update", "total", "--from", "trim-horizon")  # all records are retained
+    wait_for("the same total", 60, lambda: scene.rows("total")[2:] == [(0, 1), (0, 2)])
+    scene.control("update", "total", "--from", "latest", "--accept-loss")
+    scene.put([6])
+    wait_for("a new total", 60, lambda: scene.rows("total")[4:] == [(0, 1)])
+    cluster.run("weirctl", "sql", "delete", scene.names["total"])
+
+
 def test_it_reads_as_far_back_as_the_window_needs(own_cluster, monkeypatch):
     base = time.time()
     day = TUMBLE.replace(TEN, "INTERVAL '1' DAY")
@@ -188,7 +205,10 @@ def test_windows_with_expired_records_are_left_out(own_cluster, monkeypatch):
     time.sleep(1.1)
     scene.put([*range(29, 60), 200])
     both = scene.settle()
-    assert "--accept-loss" in scene.control("update", "total", "--from", "30m", check=False).stderr
+    for verb, start in ("update", "30m"), ("update", "trim-horizon"), ("start", "trim-horizon"):
+        assert "--accept-loss" in scene.control(verb, "total", "--from", start, check=False).stderr
+    scene.sql["total"] = scene.sql["total"].replace(TOTAL, QUERIES["plain"])
+    assert "has expired in part" in scene.control("update", "total", "--from", "latest", check=False).stderr
     for kind in "tumble", "cumulate", "session", "range", "plain":
         assert ("left out" in scene.control("update", kind, "--from", "30m" if kind == "session" else "trim-horizon").stderr) == (kind != "plain")
     for kind in "tumble", "cumulate":
@@ -213,8 +233,9 @@ def test_windows_by_arrival_and_stagger_windows_are_written_as_before(cluster):
         assert again == first[-len(again):] and sum(n for _, n in again) >= 14
 
 
-def test_a_start_at_now_in_the_api_fills_the_open_window(cluster, admin):
-    name, api, arn = unique("api"), admin.kinesisanalytics, "arn:aws:kinesis:us-east-1:123456789012:stream/"
+def create_by_api(cluster, api, frame):
+    """Returns the name of an application that counts the rows of that frame, and of its input."""
+    name, arn = unique("api"), "arn:aws:kinesis:us-east-1:123456789012:stream/"
     role = {"RoleARN": "arn:aws:iam::123456789012:role/analytics"}
     for stream in name, f"{name}-out":
         cluster.create(stream, 1)
@@ -223,11 +244,46 @@ def test_a_start_at_now_in_the_api_fills_the_open_window(cluster, admin):
     api.create_application(
         ApplicationName=name,
         ApplicationCode="CREATE STREAM O (n INTEGER);"
-                        "CREATE PUMP p AS INSERT INTO O SELECT STREAM COUNT(*) OVER (RANGE INTERVAL '1' HOUR PRECEDING) FROM S_001",
+                        f"CREATE PUMP p AS INSERT INTO O SELECT STREAM COUNT(*) OVER ({frame} PRECEDING) FROM S_001",
         Inputs=[{"NamePrefix": "S", "KinesisStreamsInput": {"ResourceARN": arn + name, **role}, "InputSchema": schema}],
         Outputs=[{"Name": "O", "KinesisStreamsOutput": {"ResourceARN": f"{arn}{name}-out", **role}, "DestinationSchema": {"RecordFormatType": "JSON"}}])
+    return name
+
+
+def position(name):
+    return [{"Id": "1.1", "InputStartingPositionConfiguration": {"InputStartingPosition": name}}]
+
+
+def test_a_start_at_now_in_the_api_fills_the_open_window(cluster, admin):
+    name = create_by_api(cluster, admin.kinesisanalytics, "RANGE INTERVAL '1' HOUR")
     cluster.run("weir", "put", name, stdin=lines({"id": i} for i in range(5)))
     now()
-    api.start_application(ApplicationName=name, InputConfigurations=[{"Id": "1.1", "InputStartingPositionConfiguration": {"InputStartingPosition": "NOW"}}])
+    admin.kinesisanalytics.start_application(ApplicationName=name, InputConfigurations=position("NOW"))
     cluster.run("weir", "put", name, stdin=lines([{"id": 5}]))
     assert wait_for("a row", 60, lambda: rows_of(cluster, f"{name}-out")) == [(6,)]
+
+
+def test_only_the_first_start_at_now_in_the_api_needs_no_consent_for_a_total(cluster, admin):
+    api = admin.kinesisanalytics
+    name = create_by_api(cluster, api, "ROWS UNBOUNDED")
+
+    def detail():
+        return api.describe_application(ApplicationName=name)["ApplicationDetail"]
+
+    def count_one(counts):
+        wait_for("its start", 60, lambda: detail()["ApplicationStatus"] == "RUNNING")
+        cluster.run("weir", "put", name, stdin=lines([{"id": 1}]))
+        wait_for("the row", 60, lambda: [n for n, in rows_of(cluster, f"{name}-out")] == counts)
+        api.stop_application(ApplicationName=name)
+
+    api.tag_resource(ResourceARN=detail()["ApplicationARN"], Tags=[{"Key": "a"}])
+    api.start_application(ApplicationName=name, InputConfigurations=position("NOW"))
+    count_one([1])
+    with pytest.raises(api.exceptions.InvalidArgumentException, match="would lose the state .* LAST_STOPPED_POINT"):
+        api.start_application(ApplicationName=name, InputConfigurations=position("NOW"))
+    api.start_application(ApplicationName=name, InputConfigurations=position("LAST_STOPPED_POINT"))
+    count_one([1, 2])
+    admin.client("kinesisanalyticsv2").start_application(ApplicationName=name, RunConfiguration={
+        "SqlRunConfigurations": [{"InputId": "1.1", "InputStartingPositionConfiguration": {"InputStartingPosition": "NOW"}}],
+        "ApplicationRestoreConfiguration": {"ApplicationRestoreType": "SKIP_RESTORE_FROM_SNAPSHOT"}})
+    count_one([1, 2, 1])

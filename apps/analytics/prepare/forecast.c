@@ -473,6 +473,13 @@ enum weir_status forecast_check(const struct preparation *p, const struct foreca
             forecast->begins.lost->kind->name, forecast->begins.lost->line);
         return error->status = WEIR_INVALID;
     }
+    if (forecast->dropped.name) {
+        (void)snprintf(
+            error->text, sizeof(error->text),
+            "starting over would lose the state of the %s of line %u, because %s: leave out --from to keep it, or confirm with --accept-loss",
+            forecast->dropped.name, forecast->dropped.line, forecast->dropped.cause);
+        return error->status = WEIR_INVALID;
+    }
     if (forecast->leaves_stale_rows && !p->accepts_loss && !p->starts_over) {
         return call_fail(
             error, WEIR_INVALID,

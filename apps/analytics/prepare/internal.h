@@ -3,6 +3,9 @@
 
 #include "apps/analytics/prepare/prepare.h"
 
+/* NULL: it has no SQL, or none that can be planned. */
+struct plan *plan_stored(const struct definition_body *body);
+
 /* Fills `out` for an update from `diff->before` to `diff->after`, and completes the diff. */
 enum weir_status forecast_update(const struct preparation *p, const struct definition_body *body,
                                  struct plan_diff *diff, struct forecast *out,

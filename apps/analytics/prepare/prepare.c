@@ -105,8 +105,7 @@ static bool reads_create_time(const struct plan *plan)
     return reads;
 }
 
-/* NULL: it has no SQL, or none that can be planned. */
-static struct plan *plan_stored(const struct definition_body *body)
+struct plan *plan_stored(const struct definition_body *body)
 {
     const struct plan_given given = definition_given(body);
     return body->sql.size > 0 ? plan_new(body->sql, &given, &(struct sql_errors){0}) : NULL;

@@ -14,6 +14,7 @@ struct preparation {
     const struct definition_body *old; /* that it replaces; without SQL, it is none */
     const char *name;
     bool starts_over;
+    bool is_first_run; /* `old` was created stopped, and has not run */
     bool has_time;     /* the body's since_ms was chosen, and is not just the present */
     bool accepts_loss; /* else the caller stores no update that loses state, and workers wait too */
     bool rejects_loss; /* also the loss of an earlier update that is still pending */
@@ -39,12 +40,20 @@ struct start_plan {
     const struct op *lost; /* has had records that have expired since; NULL: none */
 };
 
+/* State of the old version that no window ends, and that it would not get back by starting over. */
+struct dropped_totals {
+    const char *name; /* of the operator; NULL: there is none, or its loss is accepted */
+    uint32_t line;
+    const char *cause; /* a clause that can follow "because" */
+};
+
 /* What an update will do. It lies in the plan's arena. */
 struct forecast {
     struct state_fate *states; /* the lost ones first */
     size_t count, lost;
-    struct start_plan begins; /* if it starts over */
-    bool follows_drain;       /* as in handover_update */
+    struct start_plan begins;      /* if it starts over */
+    struct dropped_totals dropped; /* likewise */
+    bool follows_drain;            /* as in handover_update */
     bool keeps_all;
     bool changes_state;      /* it rebuilds or drops some */
     bool trusts_worker;      /* to know the windows' age, or to carry state; else that must wait */
@@ -127,8 +136,8 @@ int64_t forecast_repeats_from(const struct plan *plan, const struct handover *ha
 bool forecast_outputs_are_quiet(const struct preparation *p, uint32_t outputs, int64_t from_ms,
                                 int64_t until_ms, struct weir_error *doubt);
 
-/* Of a prepared update. INVALID: it would repeat results, leave stale rows or lack rows of a table,
- * and that is not accepted. */
+/* Of a prepared update. INVALID: it would repeat results, drop totals, leave stale rows or lack rows of a
+ * table, and that is not accepted. */
 enum weir_status forecast_check(const struct preparation *p, const struct forecast *forecast,
                                 struct weir_error *error);
 
@@ -150,6 +159,7 @@ struct input_times {
     int64_t created_ms; /* of the oldest stream */
     int64_t
         retained_ms; /* all have every record since then. 0: none is missing; TIME_NEVER: a stream is */
+    bool is_compacted; /* one without a PRIMARY KEY is; only for start_find() and its like */
 };
 
 /* Of the inputs of p->plan, which p->old has read. UNAVAILABLE: as for forecast_loss(). */

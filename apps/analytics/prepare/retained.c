@@ -253,6 +253,7 @@ enum weir_status retention_of_streams(const struct start_request *r, struct inpu
         }
         out->retained_ms = from_ms > out->retained_ms ? from_ms : out->retained_ms;
         out->created_ms = (int64_t)min_u64((uint64_t)out->created_ms, stream->created_ms);
+        out->is_compacted |= is_compacted(stream) && !input->has_primary_key;
         weir_stream_free(stream);
     }
     return status;

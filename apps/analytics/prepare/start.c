@@ -323,6 +323,44 @@ static int64_t began_at(const struct definition_body *body, const struct plan *p
     return time_ms;
 }
 
+/* `plan` may be NULL. */
+static const struct op *first_total(const struct plan *plan)
+{
+    for (size_t i = 0; plan && i < plan->operator_count; i++) {
+        if (start_need_of(plan, plan->operators[i]) == NEEDS_ALL) {
+            return plan->operators[i];
+        }
+    }
+    return NULL;
+}
+
+/* At `latest` totals begin anew. From any other start, they have only the retained records. */
+static enum weir_status find_dropped_totals(const struct preparation *p, struct start_request r,
+                                            struct dropped_totals *out, struct weir_error *error)
+{
+    struct plan *before = plan_stored(p->old);
+    const struct op *total = first_total(before);
+    const char *cause = NULL;
+    enum weir_status status = WEIR_OK;
+    if (total && r.kind == START_FROM_LATEST && first_total(p->plan)) {
+        cause = "it would count only new records";
+    } else if (total) {
+        struct input_times inputs;
+        r.plan = before;
+        status = retention_of_streams(&r, &inputs, error);
+        if (status == WEIR_NOT_FOUND ||
+            (status == WEIR_OK && (inputs.retained_ms > r.totals_ms || inputs.is_compacted))) {
+            cause = "its input has expired in part or is compacted";
+            status = call_fail(error, WEIR_OK, "");
+        }
+    }
+    if (cause) {
+        *out = (struct dropped_totals){total->kind->name, total->line, cause};
+    }
+    plan_free(before);
+    return status;
+}
+
 enum weir_status definition_prepare_start(const struct preparation *p, struct definition_body *body,
                                           struct forecast *out, struct weir_error *error)
 {
@@ -346,6 +384,10 @@ enum weir_status definition_prepare_start(const struct preparation *p, struct de
         const bool has_filled = old->start.read_ms != 0;
         request.began_ms = has_filled ? old->start.read_ms : began_at(old, p->plan);
         request.totals_ms = has_filled ? old->start.totals_ms : request.began_ms;
+    }
+    if (!p->accepts_loss && !p->is_first_run &&
+        find_dropped_totals(p, request, &out->dropped, error) != WEIR_OK) {
+        return error->status;
     }
     body->start = (struct start_times){0};
     /* A first start without a time replaces no row. Workers of old rules would write the cut windows. */

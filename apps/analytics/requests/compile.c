@@ -44,6 +44,7 @@ static void prepare(struct request *request, const struct definition_body *old, 
                                   .old = old,
                                   .name = value_text(&request->arena, request->in, "application"),
                                   .starts_over = starts_over,
+                                  .is_first_run = value_bool(request->in, "is_first_run", false),
                                   .accepts_loss = value_is(request->in, "loss", "ACCEPT"),
                                   .rejects_loss = value_is(request->in, "loss", "REFUSE"),
                                   .version = (uint32_t)value_int(request->in, "version", 0) + 1,
@@ -64,8 +65,15 @@ static void prepare(struct request *request, const struct definition_body *old, 
             request, "InvalidArgumentException",
             bytes_of_string("Reference tables are files. Change them with weirctl sql update."));
     } else if (definition_prepare(&p, &body, &forecast, &error) != WEIR_OK ||
-               forecast_check(&p, &forecast, &error) != WEIR_OK) {
+               (!forecast.dropped.name && forecast_check(&p, &forecast, &error) != WEIR_OK)) {
         request_fail(request, &error);
+    } else if (forecast.dropped.name) {
+        request_reject(
+            request, "InvalidArgumentException",
+            arena_format(
+                &request->arena,
+                "Starting over would lose the state of the %s, because %s. Start at LAST_STOPPED_POINT to keep it. Or confirm with SKIP_RESTORE_FROM_SNAPSHOT in version 2 of the API, or with weirctl sql start --from --accept-loss.",
+                forecast.dropped.name, forecast.dropped.cause));
     } else if (forecast.lost > 0 && !starts_over && !p.accepts_loss) {
         request_reject(
             request, "InvalidArgumentException",

@@ -44,8 +44,9 @@ static void print_deliveries(const struct program *program, struct bytes stream)
 }
 
 static void print_start(const struct program *program, const struct plan *plan,
-                        const struct definition_body *body, const struct start_plan *begins)
+                        const struct definition_body *body, const struct forecast *forecast)
 {
+    const struct start_plan *begins = &forecast->begins;
     const struct start_times *start = &begins->start;
     char time[TEXT_TIME_BYTES];
     bool has_totals = false;
@@ -82,6 +83,9 @@ static void print_start(const struct program *program, const struct plan *plan,
     if (begins->lost) {
         (void)printf("The %s of line %u would lack expired records, which needs --accept-loss.\n",
                      begins->lost->kind->name, begins->lost->line);
+    } else if (forecast->dropped.name) {
+        (void)printf("The state of the %s of line %u would be lost, which needs --accept-loss.\n",
+                     forecast->dropped.name, forecast->dropped.line);
     }
 }
 
@@ -103,7 +107,7 @@ void forecast_start(const struct program *program, const struct plan *plan,
 {
     warn_of_cuts(program, &forecast->begins.start);
     if (is_dry_run && !program->json) {
-        print_start(program, plan, body, &forecast->begins);
+        print_start(program, plan, body, forecast);
     }
 }
 

@@ -107,7 +107,7 @@ static const char *loss_of(const struct value *in)
 }
 
 /* `start`: where it starts over; NULL: it continues. */
-static void compile(struct analytics_call *call, const char *start)
+static void compile(struct analytics_call *call, const char *start, bool is_first_run)
 {
     struct value *request = value_new(call->arena, VALUE_STRUCT);
     value_add_text(call->arena, request, "application", call->name);
@@ -116,6 +116,7 @@ static void compile(struct analytics_call *call, const char *start)
     value_add_int(call->arena, request, "code_offset", (int64_t)call->sql.code_offset);
     value_add_int(call->arena, request, "now_ms", (int64_t)gateway_wall_ms(call->r->gateway));
     value_add_text(call->arena, request, "start", start);
+    value_add_bool(call->arena, request, "is_first_run", is_first_run);
     value_add_text(call->arena, request, "loss", loss_of(call->in));
     analytics_ask_worker(call, request, on_compiled);
 }
@@ -154,7 +155,7 @@ static void save(struct analytics_call *call, analytics_step *on_stored)
     bool is_complete = value_bytes(call->configuration, "ApplicationCode").size > 0 &&
                        value_count(value_get(call->configuration, "Inputs")) > 0;
     if (is_complete || value_bytes(call->body, "sql").size > 0) {
-        compile(call, NULL);
+        compile(call, NULL, false);
     } else {
         call->sql.text.size = 0;
         gateway_skip_role(call->r, ACCESS_SOURCE);
@@ -193,6 +194,7 @@ void analytics_create(struct analytics_call *call)
     }
     call->configuration = call->in;
     value_remove(call->configuration, "ApplicationVersionId");
+    value_add_bool(call->arena, call->configuration, "awaits_start", true);
     save(call, call->is_v2 ? analytics_describe : analytics_summarize);
 }
 
@@ -343,10 +345,13 @@ void analytics_start(struct analytics_call *call)
         gateway_reject_code(call->r, 400, "InvalidApplicationConfigurationException",
                             "Application %s has no code.", call->name);
     } else if (commit(call, false)) {
+        const bool is_first_run = value_bool(call->configuration, "awaits_start", false);
+        value_remove(call->configuration, "awaits_start");
         value_add_int(call->arena, call->configuration, "started_as", call->row->version + 1);
         call->on_stored = on_start_stored;
         compile(call,
-                position != NULL && strcmp(position, "LAST_STOPPED_POINT") != 0 ? position : NULL);
+                position != NULL && strcmp(position, "LAST_STOPPED_POINT") != 0 ? position : NULL,
+                is_first_run);
     }
 }
 
