@@ -242,6 +242,9 @@ static int64_t since_of(const struct trail *trail, struct stage *stage, struct p
     struct op *op = stage->op;
     const int64_t since = operator_since(op, progress), low = progress->low;
     const bool follows_drain = trail->scope == TRAIL_AFTER_DRAIN;
+    if (op->is_second_clock) {
+        return INT64_MIN; /* a row that was late for the first might not be again, and advance it */
+    }
     if (follows_drain && op->sets_time && !has_passed_drained_rows(stage, low)) {
         return INT64_MIN;
     }

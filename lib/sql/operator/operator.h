@@ -217,8 +217,9 @@ struct op {
     bool waits_for_time;      /* once it was told a time, rows of that time make it give none */
     bool follows_holder; /* some operator before it emits rows by time, and is not told first */
     /* Of AS ROWTIME or WITHIN: */
-    bool expects_past; /* its times are not meant to be ahead of arrival */
-    int64_t ahead_ms;  /* how far they may be; 0: any */
+    bool expects_past;    /* its times are not meant to be ahead of arrival */
+    int64_t ahead_ms;     /* how far they may be; 0: any */
+    bool is_second_clock; /* its rows have an event time already, on which its own does not rest */
     /* The planner's, of a stream: */
     bool has_row_times;       /* not all of its rows have the end of a window as their time */
     const struct op *clock;   /* who set the times of its rows; NULL: they are times of arrival */

@@ -119,14 +119,9 @@ void query_check_clock(const struct query *query, struct op *clock)
     if (!time || mentions_rowtime(&query->binder, time)) {
         return;
     }
-    if (!query->rows.own_time) {
+    if (query->rows.own_time) {
+        clock->is_second_clock = true;
+    } else {
         limit_clock(query->planner, time, clock);
-        return;
     }
-    /* A restart may take old records that were late for the first time as not late, which does no harm
-     * as long as nothing but that time decides how long they matter. */
-    plan_warn(
-        query->planner->plan, time->place,
-        "set event time once, before all windows, and use ROWTIME here",
-        "these rows already have an event time: after a restart, a record that was late for the first time may advance this one, and rows are then lost");
 }

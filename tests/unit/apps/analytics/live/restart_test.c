@@ -30,6 +30,7 @@ struct world {
     unsigned runs, partial; /* that went on at a position; of them, that left old records unread */
     bool is_tight; /* a run reads from `from` itself: no margin and no search hides a wrong one */
     unsigned attempts; /* that were too short */
+    bool is_slow;      /* each round has one record, so the trail's samples are close */
 };
 
 struct worker {
@@ -135,6 +136,7 @@ static bool take_round(struct worker *worker, uint64_t most)
 {
     struct world *w = worker->world;
     size_t next;
+    most = w->is_slow ? 1 : most;
     for (size_t i = 0; i < SHARDS; i++) {
         tell(worker, i, 0);
     }
@@ -327,6 +329,44 @@ TEST(standard_sql_gives_the_same_rows_after_restarts)
         run_alone(&alone);
         run_disturbed(&disturbed, 16);
         assert_true(expect_same(&alone, &disturbed, seed) > 0);
+        world_release(&alone);
+        world_release(&disturbed);
+    }
+}
+
+/* Some records are late for the first event time, which a run that begins among them cannot know. They are far
+ * ahead in the second. */
+TEST(a_record_that_was_late_does_not_advance_a_second_event_time)
+{
+    static const char *const firsts[] = {
+        "TO_TIMESTAMP(\"t\") AS ROWTIME, \"u\" FROM e",
+        "\"u\" FROM e ORDER BY TO_TIMESTAMP(\"t\") WITHIN INTERVAL '1' SECOND"};
+    static struct world alone, disturbed;
+    for (uint64_t seed = 0; seed < 4; seed++) {
+        alone = (struct world){.counts = {RECORDS}};
+        rng_init(&alone.rng, seed);
+        (void)snprintf(
+            alone.code, sizeof(alone.code),
+            "CREATE INPUT e (\"t\" BIGINT, \"u\" BIGINT) FROM STREAM 'e' FORMAT JSON;"
+            "CREATE STREAM a (\"u\" BIGINT); CREATE STREAM b (k INTEGER); CREATE STREAM o (n BIGINT);"
+            "CREATE PUMP p AS INSERT INTO a SELECT %s;"
+            "CREATE PUMP q AS INSERT INTO b SELECT TO_TIMESTAMP(\"u\") AS ROWTIME, 1 FROM a;"
+            "CREATE PUMP r AS INSERT INTO o SELECT COUNT(*) FROM b"
+            "  GROUP BY STEP(b.ROWTIME BY INTERVAL '80' SECOND);"
+            "CREATE OUTPUT FROM o TO STREAM 'o' FORMAT JSON;",
+            firsts[seed % 2]);
+        for (int i = 0; i < RECORDS; i++) {
+            const bool is_late = i % 80 >= 30 && i % 80 <= 74;
+            alone.records[0][i].arrival_ms = 1772359200000 + (int64_t)i * MS_MINUTE;
+            (void)snprintf(alone.records[0][i].text, QUERY_RECORD_BYTES, "{\"t\":%d,\"u\":%d}",
+                           (is_late ? i : i + 100) * MS_SECOND,
+                           (is_late ? i + 80 * (i % 80 / 3) : i) * MS_SECOND);
+        }
+        disturbed = alone;
+        disturbed.is_slow = true;
+        run_alone(&alone);
+        run_disturbed(&disturbed, 8);
+        assert_true(expect_same(&alone, &disturbed, seed) >= RECORDS / 80);
         world_release(&alone);
         world_release(&disturbed);
     }
