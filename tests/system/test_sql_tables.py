@@ -5,7 +5,8 @@ import random
 import subprocess
 
 import pytest
-from harness.base import wait_until
+from harness.base import wait_for, wait_until
+from harness.sql import describe, expire_input, health, lines as json_lines, output, replace, rows_of
 
 pytestmark = pytest.mark.cluster(controllers=1, analysts=1)
 
@@ -77,11 +78,37 @@ def test_each_row_gets_the_version_of_its_time(replay, table, time, kind):
 def test_a_quiet_table_holds_nothing_back(replay):
     sql, orders = f"{ORDERS}{KEYED} SELECT o.id, r.rate {joined('o.ts')}", [order(1, 100), order(2, 200), {"until": at(LAG + 60)}]
     assert replay(sql, rate(0, 0, 7), *orders) == [(1, 7)]
-    assert replay(sql, *orders) == [(1, None)]
     assert replay(sql.replace("SECOND, PRIMARY", "SECOND IDLE NONE, PRIMARY"), rate(0, 0, 7), *orders) == []
     idle = sql.replace("SECOND);", "SECOND IDLE INTERVAL '1' SECOND);")
     assert replay(idle, rate(0, 0, 7), *orders[:2], rate(9, 150, 8), orders[2]) == [(1, 7), (2, 8)]
     assert replay(sql, rate(0, 0, 7), *orders[:2], rate(60, 50, 8)) in ([(1, 7), "LATE_ROW", (2, 8)], ["LATE_ROW", (1, 7), (2, 8)])
+
+
+@pytest.mark.main
+def test_a_stream_waits_for_a_table_that_is_loaded_later(replay):
+    sql, orders, end = f"{ORDERS}{KEYED} SELECT o.id, r.rate {joined('o.ts')}", [order(1, 100), order(2, 200)], {"until": at(LAG + 7200)}
+    assert replay(sql, *orders, end) == []
+    assert replay(sql, *orders, rate(3600, 0, 7), end) == [(1, 7)]
+    assert replay(sql.replace("SECOND, PRIMARY", "SECOND IDLE INTERVAL '10' SECOND, PRIMARY"), *orders, end) == [(1, None)]
+
+
+def test_an_empty_table_is_reported_but_one_whose_records_have_expired_is_not_awaited(own_cluster, monkeypatch):
+    c = own_cluster
+    tables = ORDERS + KEYED.replace("ENFORCED);", "ENFORCED) WITH ('stream' = 'f');")
+    sql = tables + output("o", f"SELECT o.id, r.rate {joined('o.ts')}")
+    for name in "orders", "f", "o":
+        c.create(name, 1)
+    c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=sql)
+    c.run("weir", "put", "orders", stdin=json_lines(order(i, 100 * i)["data"] for i in (1, 2)))
+    wait_for("the report", 60, lambda: "results wait for the first row of the table" in health(c))
+    assert describe(c)["state"] == "BLOCKED" and rows_of(c, "o") == []
+    c.run("weir", "put", "f", stdin=json_lines([rate(0, 0, 7)["data"]]))
+    wait_for("the join", 60, lambda: rows_of(c, "o") == [(1, 7)] and describe(c)["state"] == "RUNNING")
+
+    expire_input(c, monkeypatch)
+    replace(c, sql.replace("r.rate", "r.rate, o.ts"))
+    c.run("weir", "put", "orders", stdin=json_lines([order(3, 300)["data"]]))
+    wait_for("the next join", 60, lambda: rows_of(c, "o") == [(1, 7), (2, 7, at(200))])
 
 
 @pytest.mark.main

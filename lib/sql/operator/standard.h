@@ -20,6 +20,7 @@ struct watermark_side {
     struct op *next;         /* gets its rows, as side 0 */
     /* It only holds the watermark back, until it is idle. Its rows are neither kept nor passed on. */
     bool is_table;
+    bool awaits_first_row; /* of a table: the watermark does not begin to rise while it is empty */
 };
 
 /* The event clock of an application. It sorts the rows of all sides by event time, which becomes

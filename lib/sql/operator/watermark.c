@@ -13,11 +13,6 @@ enum { STALL_MS = 20 * MS_SECOND, STALL_QUIET_MS = 10 * MS_MINUTE };
 
 /* ---- the watermark ---- */
 
-static int64_t idle_from(const struct source *source)
-{
-    return source->side.idle_ms > 0 ? source->last_arrival + source->side.idle_ms : TIME_NEVER;
-}
-
 /* How far a row of this time has brought the source at the arrival time `now`. */
 static int64_t credited(const struct watermark *w, const struct source *source, int64_t time,
                         int64_t now)
@@ -45,7 +40,7 @@ static int64_t lowest_of(const struct watermark *w, bool tables)
 {
     int64_t lowest = TIME_NEVER;
     for (const struct source *s = w->sources; s < w->sources + w->count; s++) {
-        if (s->side.is_table == tables && w->now < idle_from(s)) {
+        if (s->side.is_table == tables && (w->now < idle_from(s) || is_awaited(w, s))) {
             int64_t reached = credited(w, s, s->frontier.reached.time, w->now);
             lowest = time_earlier(lowest, time_before(reached, s->side.lateness_ms));
         }
@@ -522,6 +517,13 @@ bool watermark_is_stalled(const struct op *op, char *out, size_t size)
     }
     const struct watermark *w = (const struct watermark *)op;
     for (const struct source *s = w->sources; s < w->sources + w->count; s++) {
+        if (is_running(w) && is_awaited(w, s) && w->now >= idle_from(s)) {
+            (void)snprintf(out, size,
+                           "results wait for the first row of the table whose WATERMARK is in line "
+                           "%u: put its rows, or set IDLE there if it may be empty",
+                           s->side.time->line);
+            return true;
+        }
         const struct frontier *f = &s->frontier;
         bool is_quiet = f->count == 0 || s->latest == f->reached.time;
         if (w->now >= idle_from(s) ||

@@ -33,4 +33,16 @@ struct watermark {
     bool awaits_end;
 };
 
+static inline int64_t idle_from(const struct source *source)
+{
+    return source->side.idle_ms > 0 ? source->last_arrival + source->side.idle_ms : TIME_NEVER;
+}
+
+/* A watermark that has risen goes on: after an update, the table's records may have expired. */
+static inline bool is_awaited(const struct watermark *w, const struct source *source)
+{
+    return source->side.awaits_first_row && source->latest == INT64_MIN &&
+           w->reorder.watermark == INT64_MIN;
+}
+
 void watermark_split(struct op *op, struct op *from, const struct split *split);

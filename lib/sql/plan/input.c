@@ -314,7 +314,10 @@ static bool add_side(struct planner *planner, size_t index, unsigned number, boo
         .ahead_ms = ahead_limit(planner, clause),
         .future_ms = clause->future_ms,
         .next = input->sorted,
-        .is_table = is_table};
+        .is_table = is_table,
+        /* ksqlDB does not wait for a table. */
+        .awaits_first_row =
+            is_table && !clause->has_idle && !clause->is_option && is_new_text(planner)};
     if (!side.types || !side.time) {
         return false;
     }
