@@ -216,7 +216,7 @@ PUBLIC = ("lib/serde/framed.h", "lib/serde/resolve.h", "lib/serde/value.h", "lib
           "lib/flow/extents.h", "lib/flow/totals.h", "apps/worker/counts.h",
           "controller/state/db/erasures.h", "controller/state/db/rejected.h", "controller/state/command/rejected.h",
           "controller/state/db/flows.h", "lib/sql/record/nested.h", "lib/sql/record/stated.h", "lib/record/file/objects.h",
-          "lib/sql/record/discover.h", "broker/stream/shard/due.h",
+          "lib/sql/record/discover.h", "lib/sql/record/spelling.h", "broker/stream/shard/due.h",
           "lib/usage/owner.h", "lib/usage/prices.h", "lib/record/file/text.h", "broker/stream/history/meter.h", "controller/state/db/usage.h",
           "controller/state/command/kafka_groups.h", "controller/state/db/kafka_groups.h",
           "controller/state/db/indexes.h", "controller/state/db/mentions.h", "controller/state/db/definition_tags.h",

@@ -11,7 +11,7 @@ weir_library(analytics_live SOURCES live/live.c live/shards.c live/scanners.c li
             live/drain.c live/handover.c live/resume.c live/shape.c live/owners.c live/known_errors.c live/left_out.c
             live/inputs.c live/clocks.c live/comparison.c live/pairing.c live/retired.c live/mismatch.c live/kept.c
             live/course_state.c live/history.c live/past_drains.c live/shifts.c live/phase.c live/sized.c
-            live/parts.c live/sample.c live/versions.c live/rejections.c live/retry.c live/start.c
+            live/parts.c live/sample.c live/versions.c live/rejections.c live/retry.c live/start.c live/misspelt.c
     LINK analytics_merge process registry rejected analytics_exchange analytics_schedule kafka_batch weir_client)
 
 weir_library(analytics_snapshots SOURCES snapshots/snapshots.c LINK base weir_client)

@@ -16,11 +16,10 @@ bool judge_sql(struct judge *judge, const Weir__Flow *flow, const struct about *
     const bool is_unmatched =
         strncmp(flow->error, FLOW_SQL_UNMATCHED, strlen(FLOW_SQL_UNMATCHED)) == 0;
     if (is_unmatched) {
-        judge_add(judge,
-                  ABOUT(CODE(sql_column_unmatched), about->kind, about->name, about->command),
-                  WARNING,
-                  "give the schema that field again, or change the column with weirctl sql update",
-                  "SQL application %s reads NULL or a default: %s", flow->name, flow->error);
+        judge_add(
+            judge, ABOUT(CODE(sql_column_unmatched), about->kind, about->name, about->command),
+            WARNING, "change the column with weirctl sql update, or give the records that field",
+            "SQL application %s reads NULL or a default: %s", flow->name, flow->error);
     }
     if (flow->has_old_rules) {
         char todo[JUDGE_TEXT_BYTES];

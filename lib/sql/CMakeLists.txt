@@ -31,6 +31,7 @@ weir_library(sql_operator
 weir_library(sql_record
     SOURCES record/reader.c record/cell.c record/nested.c record/json.c record/layout.c record/learn.c record/csv.c record/writer.c record/discover.c
             record/formats.c record/guard.c record/tombstone.c record/parts.c record/key.c record/resolved.c record/stated.c
+            record/spelling.c
     LINK sql_text record_file serde proto_wire)
 
 weir_library(sql_plan

@@ -1,8 +1,8 @@
-"""SQL does not start on a table that has lost rows without consent, and never feeds its own input."""
+"""SQL does not start on a table that has lost rows without consent, nor with a misspelt column, and never feeds its own input."""
 import pytest
 
-from harness import wait_for
-from harness.sql import expire_input, lines, output, restart_later, rows_of
+from harness import unique, wait_for
+from harness.sql import expire_input, health, lines, output, restart_later, rows_of
 
 pytestmark = pytest.mark.cluster(controllers=1, analysts=1, deliveries=0, archivists=0)
 
@@ -76,3 +76,50 @@ def test_an_application_that_would_feed_itself_is_refused(own_cluster):
     assert "own input d through the application last" in refusal(c, "weirctl", "sql", "create", "loop", "-", sql=copying("da"))
     assert "own input c through the application chain" in refusal(c, "weirctl", "sql", "update", "last", "-", sql=copying("ca"))
     c.run("weirctl", "sql", "update", "last", "-", stdin=copying("dc"))
+
+
+def selecting(stream, columns, what="*"):
+    return f"CREATE TABLE t ({columns}) WITH ('stream' = '{stream}'); SELECT {what} FROM t"
+
+
+def test_a_misspelt_column_is_refused_but_a_rare_one_is_not(cluster):
+    c, name = cluster, unique("orders")
+    c.create(name, 2)
+    usual = {"amount": 5, "userId": 1, "ship": {"city": "Bonn"}, "line1": "a", "rate": 1, "errors": 0, "deleted": False, "items": [{"price": 1}]}
+    c.run("weir", "put", name, stdin=lines([usual] * 4000 + [{"error": "rare"}] + [usual] * 4000))
+    for columns, what, field in [("amout INT", "*", "amount"), ("amuont INT", "*", "amount"), ("user_id INT", "*", "userId"),
+                                 ("town STRING MAPPING '$.ship.City'", "*", "city"), ("ship ROW<ctiy STRING>", "ship.ctiy", "city"),
+                                 ("p INT MAPPING '$.items[*].prize'", "*", "price")]:
+        assert f'is in no record, but the field "{field}" is' in refusal(c, "weir", "sql", "--until-now", "-c", selecting(name, columns, what))
+    for columns, what in [("AMOUNT INT, note STRING, line2 STRING, `date` STRING, error STRING", "*"), ("amout INT, amount INT", "amout"),
+                          ("amout INT, rate INT", "rate"), ("userId INT PRIMARY KEY NOT ENFORCED", "*")]:
+        assert "no record" not in c.run("weir", "sql", "--until-now", "-c", selecting(name, columns, what) + " LIMIT 1").stderr
+
+
+def test_a_misspelt_column_of_csv_is_read_by_its_position_or_is_an_error(cluster):
+    c, name = cluster, unique("csv")
+    c.create(name, 1)
+    c.run("weir", "put", name, stdin="id,amount\r7,5\n")
+
+    def ask(columns):
+        return c.run("weir", "sql", "--until-now", "-c", selecting(name, columns).replace("')", "', 'format' = 'csv', 'csv.header' = 'true')"))
+
+    assert '"amout":5' in ask("id INT, amout INT").stdout
+    assert 'the header has no column "amout"' in ask("amout INT, id INT").stderr
+
+
+def test_a_column_that_turns_out_to_be_misspelt_is_reported(own_cluster):
+    c, sql = own_cluster, "CREATE TABLE f (amout INT, note STRING);" + output("o", "SELECT * FROM f")
+    for name in "fo":
+        c.create(name, 1)
+    c.run("weirctl", "sql", "create", "a", "-", stdin=sql)
+    c.run("weir", "put", "f", stdin=lines([{"amount": 5}]))
+    wait_for("the report", 60, lambda: '"amout" of "f" is in no record, but the field "amount" is' in health(c))
+    assert c.run("weirctl", "health", check=False).returncode != 0
+    assert "is in no record" in refusal(c, "weirctl", "sql", "create", "b", "-", sql=sql)
+    assert "is in no record" in refusal(c, "weirctl", "sql", "update", "a", "-", sql=sql.replace("*", "amout"))
+    c.run("weirctl", "sql", "update", "a", "-", stdin=sql)  # a text that stays is not refused
+    c.run("weir", "put", "f", stdin=lines([{"amount": 6}]))
+    wait_for("the report", 60, lambda: len(rows_of(c, "o")) == 2 and "is in no record" in health(c))
+    c.run("weir", "put", "f", stdin=lines([{"amout": 7}]))
+    wait_for("its end, since the field was only rare", 60, lambda: "is in no record" not in health(c))

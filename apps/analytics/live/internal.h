@@ -105,6 +105,16 @@ struct live_schemas {
     struct schema_id awaited_by; /* the schema that lacked it */
 };
 
+/* Looks for misspelt columns in a share of the records. Zeroed, it does nothing. */
+struct live_spellings {
+    struct arena arena;
+    struct input_spelling {
+        struct spelling *check; /* NULL: there is nothing to find */
+        size_t bytes_left;      /* until `due_ms` */
+    } inputs[PLAN_INPUTS_MAX];
+    uint64_t due_ms; /* by the steady clock */
+};
+
 struct outputs;
 struct scanners;
 
@@ -128,6 +138,7 @@ struct live {
     struct arena texts; /* sequence numbers, ditto */
     struct outputs *outputs;
     struct live_schemas schemas;
+    struct live_spellings spellings;
     struct rejections rejections; /* its plan is NULL if this task keeps none */
     uint64_t growth_due_ms;       /* when its inputs are next looked at, by the steady clock */
     int64_t reach_ms;             /* before options.resume_ms, of all windows together */
@@ -203,6 +214,16 @@ void parts_begin_round(struct live *live);
 bool parts_of_record(struct live *live, size_t input, const struct weir_read_record *record,
                      const struct weir_record_details *details, struct record_parts *room,
                      const struct record_parts **out);
+
+/* ---- misspelt columns ---- */
+
+/* For this input of the plan; NULL as for spelling_new(), or if its columns were discovered. */
+struct spelling *misspelt_check_of(const struct plan *plan, size_t input, struct arena *arena);
+void misspelt_open(struct live *live);
+void misspelt_begin_round(struct live_spellings *all);
+void misspelt_look(struct input_spelling *input, struct bytes record);
+/* Leaves `out` as it is if no column is misspelt. */
+void misspelt_report(const struct live *live, char out[DEFINITION_TROUBLE_BYTES]);
 
 /* ---- outputs ---- */
 

@@ -65,6 +65,9 @@ static void put_record(struct live *live, const struct shard *shard,
     struct task_record out = shard_record(shard, record);
     out.range = shard->range;
     out.parts = parts;
+    if (live->spellings.inputs[shard->input].bytes_left > 0) {
+        misspelt_look(&live->spellings.inputs[shard->input], out.data);
+    }
     scanned_attach(shard->queue[0].scanned, shard->at, &out);
     if (live->options->plan->needs_sequence_numbers) {
         char number[WEIR_SEQUENCE_NUMBER_BYTES];
@@ -212,6 +215,7 @@ static bool take_round(struct live *live)
     int least = position_is_due(live) && live->course.is_in_order ? 0 : ROUND_RECORDS;
     uint64_t until_ms = clock_steady_ms() + ROUND_MS;
     parts_begin_round(live);
+    misspelt_begin_round(&live->spellings);
     for (int i = 0; !live->schemas.is_waiting && !query_pauses(live, i >= least) &&
                     (next = course_next(&live->course, i >= least)) != SIZE_MAX;
          i++) {
@@ -255,6 +259,7 @@ static struct live_counts counts_of(const struct live *live)
         memcpy(all.waiting, live->schemas.trouble, sizeof(all.waiting));
     }
     memcpy(all.unmatched, live->schemas.unmatched, sizeof(all.unmatched));
+    misspelt_report(live, all.unmatched);
     return all;
 }
 
@@ -332,6 +337,7 @@ static bool run(struct live *live)
                keep_rejected(live);
     }
     live->scanners = options->until_now ? scanners_open(options->plan, live->course.task) : NULL;
+    misspelt_open(live);
     if (!parts_open(live) || !shards_begin(live)) {
         return false;
     }
@@ -423,6 +429,7 @@ enum weir_status live_run(const struct live_options *options, struct weir_error 
     scanners_close(live.scanners);
     rejections_release(&live.rejections);
     arena_release(&live.texts);
+    arena_release(&live.spellings.arena);
     course_release(&live.course);
     sender_free(live.sender);
     (void)pthread_cond_destroy(&live.news);

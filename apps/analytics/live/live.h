@@ -110,7 +110,8 @@ struct live_counts {
     uint32_t shifted_outputs; /* or to rewrite these, as in struct course */
     char waiting
         [DEFINITION_TROUBLE_BYTES]; /* why the next record waits for its schema; "": it does not */
-    /* Names a column that was read in the last hour from a schema without its field; or "". */
+    /* Names a column that was read in the last hour from a schema without its field, or one that is
+     * misspelt; or "". */
     char unmatched[DEFINITION_TROUBLE_BYTES];
     bool has_gap; /* the exchange is gone, or lacks rows */
 };
@@ -155,6 +156,12 @@ enum weir_status live_learn_versions(const struct versions_request *request,
  * some of it is missing. */
 bool live_recall_versions(const struct versions_request *request, const char *name,
                           struct bytes schemas);
+
+/* Reads the oldest and the newest records of the plan's inputs, and all of them while a column seems to be
+ * misspelt (lib/sql/record/spelling.h). Blocks for up to 5 s. What cannot be read is passed over. INVALID: one
+ * still seems so. */
+enum weir_status live_check_spelling(struct weir_client *client, const struct plan *plan,
+                                     uint32_t timeout_ms, struct weir_error *error);
 
 struct sample_request {
     struct weir_client *client;

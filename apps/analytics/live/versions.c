@@ -1,5 +1,6 @@
 /* Learns the versions of a plan's schemas from the oldest and the newest records of its inputs, before it
- * runs. So it can give old records the names and defaults of new ones, and a misspelt column is found. */
+ * runs. So it can give old records the names and defaults of new ones, and a misspelt column is found.
+ * Without a schema, the same records' fields show such a column. */
 #include <stdio.h>
 #include <weir/details.h>
 
@@ -8,6 +9,7 @@
 #include "base/clock.h"
 #include "base/minmax.h"
 #include "lib/record/details.h"
+#include "lib/sql/record/spelling.h"
 
 enum { SURVEY_MS = 5000, SURVEY_READ_BYTES = 256 * 1024, UNKNOWN_MAX = 64 };
 
@@ -15,6 +17,7 @@ struct survey {
     const struct versions_request *request;
     struct registry *registry;
     struct record_resolver *resolver;
+    struct spelling *spelling; /* in place of those two */
     const struct plan_input *input;
     const char *stream;
     uint64_t until_ms;
@@ -80,6 +83,25 @@ static void survey_part(struct survey *s, const struct weir_record_details *deta
     }
 }
 
+static void survey_record(struct survey *s, const struct weir_record_details *details,
+                          struct bytes data)
+{
+    if (s->spelling) {
+        spelling_add(s->spelling, data);
+        s->unknown_count = spelling_verdict(s->spelling) == SPELLING_WRONG;
+        return;
+    }
+    survey_part(s, details, data, FRAMING_VALUE);
+    if (details && record_needs_key_schema(s->input->reader, data)) {
+        survey_part(s, details, details_key(details), FRAMING_KEY);
+    }
+}
+
+static bool survey_is_over(const struct survey *s)
+{
+    return s->is_partial || (s->spelling && spelling_verdict(s->spelling) == SPELLING_RIGHT);
+}
+
 /* One read, or with `to_end` all while a column is unknown. Returns when the shard's newest record arrived,
  * unless it was read; else 0. */
 static uint64_t survey_shard(struct survey *s, uint32_t shard, uint64_t from_ms, bool to_end)
@@ -93,20 +115,16 @@ static uint64_t survey_shard(struct survey *s, uint32_t shard, uint64_t from_ms,
                                                 .uncounted = true};
     struct weir_reader *reader = NULL;
     uint64_t newest_ms = 0;
-    bool is_good = !s->is_partial && survey_left_ms(s) > 0 &&
+    bool is_good = !survey_is_over(s) && survey_left_ms(s) > 0 &&
                    weir_reader_open_detailed(s->request->client, s->stream, shard, &options,
                                              survey_left_ms(s) + 1, &reader, NULL) == WEIR_OK;
     for (bool goes_on = is_good; goes_on;) {
         struct weir_records *records = NULL;
         is_good = weir_reader_get(reader, survey_left_ms(s) + 1, &records, NULL) == WEIR_OK;
         const size_t count = is_good ? records->count : 0;
-        for (size_t i = 0; i < count && !s->is_partial; i++) {
-            const struct weir_record_details *details = weir_records_details(records, i);
-            struct bytes data = bytes_of(records->records[i].data, records->records[i].data_size);
-            survey_part(s, details, data, FRAMING_VALUE);
-            if (details && record_needs_key_schema(s->input->reader, data)) {
-                survey_part(s, details, details_key(details), FRAMING_KEY);
-            }
+        for (size_t i = 0; i < count && !survey_is_over(s); i++) {
+            survey_record(s, weir_records_details(records, i),
+                          bytes_of(records->records[i].data, records->records[i].data_size));
         }
         newest_ms = count > 0 && records->records_behind > 0
                         ? records->records[count - 1].position.arrival_ms + records->millis_behind
@@ -184,6 +202,30 @@ enum weir_status live_learn_versions(const struct versions_request *request,
     }
     registry_close(registry);
     serde_history_pin(request->history);
+    return status;
+}
+
+enum weir_status live_check_spelling(struct weir_client *client, const struct plan *plan,
+                                     uint32_t timeout_ms, struct weir_error *error)
+{
+    const struct versions_request request = {.client = client};
+    const uint64_t until_ms = clock_steady_ms() + min_u64(SURVEY_MS, timeout_ms / 2);
+    enum weir_status status = WEIR_OK;
+    for (size_t i = 0; status == WEIR_OK && i < plan->input_count; i++) {
+        struct survey s = {.request = &request, .input = &plan->inputs[i], .until_ms = until_ms};
+        s.stream = (const char *)arena_copy(&s.arena, s.input->source).data;
+        s.spelling = misspelt_check_of(plan, i, &s.arena);
+        if (s.spelling && !survey_is_over(&s)) {
+            survey_stream(&s);
+        }
+        if (s.unknown_count > 0 && !s.is_partial) {
+            const size_t size = (size_t)snprintf(error->text, sizeof(error->text), "the column ");
+            spelling_describe(s.spelling, plan->streams[s.input->stream].name, error->text + size,
+                              sizeof(error->text) - size);
+            status = error->status = WEIR_INVALID;
+        }
+        arena_release(&s.arena);
+    }
     return status;
 }
 

@@ -7,6 +7,7 @@
 #include <weir/identity.h>
 
 #include "apps/analytics/definition/streams.h"
+#include "apps/analytics/live/live.h"
 #include "apps/analytics/prepare/prepare.h"
 #include "apps/analytics/tables/tables.h"
 #include "apps/cli/common/place.h"
@@ -227,6 +228,11 @@ static int make_body(struct program *program, const struct sql_source *source,
     for (size_t i = 0; i < DEFINITION_TABLES_MAX && !draft->is_upgrade; i++) {
         body.tables[i] = tables.texts[i];
         body.stored[i] = (struct stored_table){0};
+    }
+    /* Not in definition_prepare(): a worker would name fields to a caller who may not read them. */
+    if (exit_code == EXIT_CODE_OK && !bytes_equal(body.sql, old->sql) &&
+        live_check_spelling(program->client, plan, program->timeout_ms, &error) != WEIR_OK) {
+        exit_code = program_error(program, &error);
     }
     exit_code = exit_code == EXIT_CODE_OK ? read_time(program, &preparation.now_ms) : exit_code;
     if (exit_code == EXIT_CODE_OK &&

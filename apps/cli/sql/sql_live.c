@@ -376,7 +376,9 @@ static int check_run(struct program *program, struct plan *plan)
     const struct definition_body start = {.from = reads_all       ? DEFINITION_FROM_TRIM_HORIZON
                                                   : program->from ? DEFINITION_FROM_NOW
                                                                   : DEFINITION_FROM_TEXT};
-    return check_tables_are_whole(&p, &start, NULL, &error) == WEIR_OK
+    return check_tables_are_whole(&p, &start, NULL, &error) == WEIR_OK &&
+                   live_check_spelling(program->client, plan, program->timeout_ms, &error) ==
+                       WEIR_OK
                ? EXIT_CODE_OK
                : program_error(program, &error);
 }
