@@ -4,4 +4,4 @@ set(sources replica.c member.c leader.c follower.c fence.c durable.c history.c s
 list(TRANSFORM sources PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/)
 set(BROKER_REPLICA_SOURCES ${sources} CACHE INTERNAL "sources of the replication core")
 
-weir_library(broker_replica SOURCES ${BROKER_REPLICA_SOURCES} confirm_leader.c LINK base)
+weir_library(broker_replica SOURCES ${BROKER_REPLICA_SOURCES} confirm_leader.c prefetch.c LINK base)

@@ -8,6 +8,7 @@
 #include "base/shard_names.h"
 #include "base/trace.h"
 #include "broker/cluster/peers/internal.h"
+#include "broker/stream/shard/prefetch.h"
 #include "proto/net/flat.h"
 
 /* ---- sessions of leaders ---- */
@@ -97,6 +98,16 @@ static bool is_held(struct peers *peers)
     return now_ms < peers->held_until_ms;
 }
 
+static void prefetch_appended(const struct peers *peers, const Weir__Append *message, size_t from)
+{
+    struct shard *shards[SHARDS_PREFETCH_MAX];
+    size_t count = min_u64(message->n_shards - from, SHARDS_PREFETCH_MAX);
+    for (size_t i = 0; i < count; i++) {
+        shards[i] = shards_find(peers->options.shards, message->shards[from + i]->shard);
+    }
+    shards_prefetch(shards, count, SHARD_APPENDS);
+}
+
 /* From the backlog's place in the frame on. False: the rest must wait, place noted. */
 static bool receive_frame(struct peers *peers, struct backlog *frame, const Weir__Append *message)
 {
@@ -110,6 +121,9 @@ static bool receive_frame(struct peers *peers, struct backlog *frame, const Weir
             trace(TRACE_WARNING, "peers", "broker-%u: an append names more bytes than it has",
                   frame->broker);
             return true;
+        }
+        if (i % SHARDS_PREFETCH_MAX == 0) {
+            prefetch_appended(peers, message, i);
         }
         struct bytes data = bytes_of(frame->attachment.data + at, m->bytes);
         if (receive_shard(peers, frame->broker, frame->boot, m, data) == STATUS_BUSY) {
@@ -222,6 +236,17 @@ NODISCARD static bool answer_of(const Weir__ShardAnswer *m, uint64_t boot,
     return true;
 }
 
+static void prefetch_answered(const struct peers *peers, const Weir__AppendAnswers *message,
+                              size_t from)
+{
+    struct shard *shards[SHARDS_PREFETCH_MAX];
+    size_t count = min_u64(message->n_shards - from, SHARDS_PREFETCH_MAX);
+    for (size_t i = 0; i < count; i++) {
+        shards[i] = shards_find(peers->options.shards, message->shards[from + i]->shard);
+    }
+    shards_prefetch(shards, count, SHARD_STEPS);
+}
+
 void peers_receive_answers(struct peers *peers, uint32_t broker, uint64_t boot, struct bytes body)
 {
     arena_reuse(&peers->message);
@@ -232,6 +257,9 @@ void peers_receive_answers(struct peers *peers, uint32_t broker, uint64_t boot, 
         return;
     }
     for (size_t i = 0; i < message->n_shards; i++) {
+        if (i % SHARDS_PREFETCH_MAX == 0) {
+            prefetch_answered(peers, message, i);
+        }
         const Weir__ShardAnswer *m = message->shards[i];
         struct shard *shard = shards_find(peers->options.shards, m->shard);
         struct replica_answer answer;

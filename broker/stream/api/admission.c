@@ -5,6 +5,7 @@
 
 #include "base/minmax.h"
 #include "broker/stream/api/internal.h"
+#include "broker/stream/shard/prefetch.h"
 
 enum {
     CALM_BYTES = API_QUEUED_BYTES_MAX / 8, /* above this, senders are asked for less */
@@ -202,6 +203,9 @@ enum status api_await_room(struct api *api, struct api_waiter *waiter)
 void api_admit(struct api *api, struct session_call *call, const struct put_request *request)
 {
     struct shard *shard = led_shard(api, request->shard);
+    if (shard != NULL) {
+        shard_prefetch_put(shard, call->attachment);
+    }
     count_received(&api->admission, call);
     if (shard == NULL || api_has_room(api, shard, call->attachment.size) ||
         needs_no_room(shard, call)) {

@@ -2,6 +2,7 @@
  * core counts its own. */
 #include "base/trace.h"
 #include "broker/stream/shard/internal.h"
+#include "broker/stream/shard/prefetch.h"
 
 enum status syncs_reserve(struct shards *set, uint32_t more)
 {
@@ -26,6 +27,17 @@ static void shard_is_gone(struct shards *set, struct shard *shard)
 }
 
 /* One SYNCED for each shard, however many of its records the sync covered. */
+static void prefetch_synced(const struct shards *set)
+{
+    struct shard *shards[SHARDS_PREFETCH_MAX];
+    size_t count = 0;
+    for (struct list *node = set->synced.next; node != &set->synced && count < SHARDS_PREFETCH_MAX;
+         node = node->next) {
+        shards[count++] = CONTAINER_OF(node, struct shard, node);
+    }
+    shards_prefetch(shards, count, SHARD_STEPS);
+}
+
 void syncs_done(struct shards *set, uint64_t lsn)
 {
     while (set->sync_ring.count > 0 && set->syncs[set->sync_ring.first].lsn <= lsn) {
@@ -40,7 +52,10 @@ void syncs_done(struct shards *set, uint64_t lsn)
             list_push(&set->synced, &done.shard->node);
         }
     }
-    while (!list_empty(&set->synced)) {
+    for (size_t i = 0; !list_empty(&set->synced); i++) {
+        if (i % SHARDS_PREFETCH_MAX == 0) {
+            prefetch_synced(set);
+        }
         struct shard *shard = CONTAINER_OF(list_pop(&set->synced), struct shard, node);
         shard_input(shard, REPLICA_SYNCED)->seq = shard->synced_seq;
         status_ignore(shard_step(shard, NULL), "STALE: the replica is halted");

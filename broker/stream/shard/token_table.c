@@ -314,6 +314,25 @@ struct token_batch token_table_find(const struct token_table *table, const struc
     return token_table_find_with(table, NULL, h);
 }
 
+void token_table_prefetch(const struct token_table *table, const uint8_t *token, unsigned depth)
+{
+    if (table->count == 0) {
+        return;
+    }
+    struct token_block **last = block_of(table, table->count - 1);
+    if (depth == 0) {
+        __builtin_prefetch(last);
+        __builtin_prefetch(table->index);
+        return;
+    }
+    __builtin_prefetch(&(*last)->hashes[place_in_block(table, table->count)]);
+    __builtin_prefetch((*last)->differences + table->newest.next);
+    if (table->index != NULL && token != NULL) {
+        __builtin_prefetch(bucket_of(table, token));
+        __builtin_prefetch(link_at(table, table->count));
+    }
+}
+
 /* ---- changes ---- */
 
 static void keep_blocks(struct token_table *table, uint32_t count)
