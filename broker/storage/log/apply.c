@@ -43,8 +43,19 @@ void log_ops_push(struct store *store, const struct op *op)
     store->last_position = op->position;
     store->op_bytes += op->type == OP_WRITE ? op->bytes : 0;
     store->op_urgent += op_is_urgent(op) ? 1 : 0;
-    if (op->segment != NULL) {
-        op->segment->refs++;
+    if (op->segment != NULL && op->segment->refs++ == 0) {
+        store->op_segments++;
+    }
+}
+
+/* Of an operation that leaves the queue; NULL is fine. */
+static void release_segment(struct store *store, struct segment *segment)
+{
+    if (segment != NULL && --segment->refs == 0) {
+        store->op_segments--;
+        if (segment->removed) {
+            log_segment_free(segment);
+        }
     }
 }
 
@@ -119,9 +130,7 @@ static void op_done(struct store *store, struct op *op)
         break;
     }
     store->op_urgent -= op_is_urgent(op) ? 1 : 0;
-    if (segment != NULL && --segment->refs == 0 && segment->removed) {
-        log_segment_free(segment);
-    }
+    release_segment(store, segment);
 }
 
 static void file_done(struct store *store, enum status status)
@@ -253,10 +262,19 @@ static bool has_slack(const struct store *store, uint64_t enough)
            journal_next_position(store->journal) - store->written < room / 4 * 3;
 }
 
+/* So much waits in the ring before segments are written. Each write has its price, so more waits when
+ * it is spread over many segments. */
+static uint64_t bytes_to_gather(const struct store *store)
+{
+    enum { PIECE_BYTES = 128 * 1024, MOST_TIMES = 3 };
+    uint64_t least = min_u64(store->options.ring_bytes / 8, APPLY_BYTES_MAX);
+    return min_u64(max_u64((uint64_t)store->op_segments * PIECE_BYTES, least), MOST_TIMES * least);
+}
+
 void log_apply_advance(struct store *store, bool all)
 {
     log_apply_release(store);
-    uint64_t enough = min_u64(store->options.ring_bytes / 8, APPLY_BYTES_MAX);
+    uint64_t enough = bytes_to_gather(store);
     bool urgent = store->op_urgent > 0 || store->room_wanted || journal_is_short(store->journal);
     atomic_store_explicit(&store->job.paced, !all && !urgent && has_slack(store, enough),
                           memory_order_relaxed);
@@ -295,9 +313,7 @@ void log_ops_release(struct store *store)
         } else {
             free(op->data);
         }
-        if (op->segment != NULL && --op->segment->refs == 0 && op->segment->removed) {
-            log_segment_free(op->segment);
-        }
+        release_segment(store, op->segment);
     }
     free(store->op);
     free(store->job.op);

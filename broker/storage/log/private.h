@@ -17,7 +17,7 @@
 #include "broker/storage/log/worker.h"
 
 enum {
-    APPLY_BYTES_MAX = 8 * 1024 * 1024, /* in the ring before segments are written */
+    APPLY_BYTES_MAX = 8 * 1024 * 1024, /* in the ring before a few segments are written */
     DIRTY_SEGMENTS_MAX = 256,          /* open, written and not synced */
     DIRTY_DIRS_MAX = 64,
     SPACE_EVERY_BYTES = 16 * 1024 * 1024, /* appended between two looks at the free space */
@@ -247,6 +247,7 @@ struct store {
     struct ring ops;
     uint64_t op_bytes;                /* of OP_WRITE in it */
     uint64_t last_lsn, last_position; /* of the newest record that has an operation */
+    uint32_t op_segments;             /* that it refers to */
     uint32_t op_urgent;               /* operations that give space back */
     uint64_t written, durable;
     struct apply_job job;
