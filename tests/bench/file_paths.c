@@ -1,6 +1,7 @@
 #include "tests/bench/file_paths.h"
 
 #include <fcntl.h>
+#include <malloc.h>
 #include <stdatomic.h>
 #include <stdio.h>
 
@@ -8,16 +9,24 @@
 #include "tests/support/test.h"
 
 enum { BATCH_RECORDS = 50, BATCH_BYTES = 5000, ROUNDS = 60, ROUND_BATCHES = 80, LIMIT = 100 };
+enum { FDS_MAX = 1024, BACKLOG_READ_BYTES = 10 * 1024 * 1024 };
 
 static struct {
     atomic_ulong opens, reads, bytes, list_writes;
     atomic_int list_fd; /* the list of extents that was last opened for writing */
+    atomic_bool is_segment[FDS_MAX];
+    atomic_ulong segment_writes;
+    atomic_ulong capacity, growths; /* of the buffer of one read */
 } counted;
 
 static int open_counted(void *context, const char *path, int flags)
 {
     int fd = disk_os()->open(context, path, flags);
     counted.opens++;
+    assert_true(fd < FDS_MAX);
+    if (fd >= 0) {
+        counted.is_segment[fd] = strstr(path, ".log") != NULL;
+    }
     if (strstr(path, ".extents") != NULL && (flags & O_ACCMODE) == O_RDWR) {
         counted.list_fd = fd;
     } else if (fd == counted.list_fd) {
@@ -34,10 +43,20 @@ static ssize_t read_counted(void *context, int fd, void *to, size_t size, uint64
     return got;
 }
 
-static ssize_t write_counting_lists(void *context, int fd, const struct iovec *from, int count,
-                                    uint64_t at)
+/* For one read of an open segment, whose calls fill the buffer from its start. */
+static ssize_t read_watching_buffer(void *context, int fd, void *to, size_t size, uint64_t at)
+{
+    size_t capacity = malloc_usable_size((uint8_t *)to - counted.bytes);
+    counted.growths += capacity > counted.capacity ? 1 : 0;
+    counted.capacity = capacity;
+    return read_counted(context, fd, to, size, at);
+}
+
+static ssize_t write_counted(void *context, int fd, const struct iovec *from, int count,
+                             uint64_t at)
 {
     counted.list_writes += fd == counted.list_fd ? 1 : 0;
+    counted.segment_writes += counted.is_segment[fd] ? 1 : 0;
     return disk_os()->write(context, fd, from, count, at);
 }
 
@@ -56,13 +75,58 @@ static void read_pages(struct store_fixture *f, uint64_t *offset, uint32_t pages
     }
 }
 
+/* It goes on where a short read has ended, so that it needs no search. */
+static void print_growths(struct store_fixture *f, struct disk *disk)
+{
+    struct log_read read = {
+        .log = store_find_shard(f->store, 1), .end = UINT64_MAX, .max_bytes = BATCH_BYTES};
+    assert_int_equal(fixture_read(f, &read), STATUS_OK);
+    buf_release(&read.data);
+    read.offset = read.next;
+    read.max_bytes = BACKLOG_READ_BYTES;
+    counted.bytes = 0;
+    disk->read = read_watching_buffer;
+    assert_int_equal(fixture_read(f, &read), STATUS_OK);
+    disk->read = read_counted;
+    assert_true(read.data.size > BACKLOG_READ_BYTES / 2);
+    buf_release(&read.data);
+    (void)printf("file-buffer-growths %lu\n", (unsigned long)counted.growths);
+}
+
+/* As PutRecords calls of 500 small records leave them, in a ring and journal of the default sizes. */
+static void print_wide_writes(const struct disk *disk)
+{
+    enum { SHARDS = 200, CALLS = 120, PAYLOAD_BYTES = 600 };
+    struct store_fixture f;
+    fixture_init(&f);
+    f.options.disk = disk;
+    f.options.segment_bytes = f.options.journal_file_bytes = f.options.ring_bytes =
+        64 * 1024 * 1024;
+    fixture_open(&f);
+    struct shard_log *log[SHARDS];
+    for (uint32_t i = 0; i < SHARDS; i++) {
+        log[i] = fixture_create(&f, i + 1);
+    }
+    counted.segment_writes = 0;
+    for (uint32_t call = 0; call < CALLS; call++) {
+        uint64_t lsn = 0;
+        for (uint32_t i = 0; i < SHARDS; i++) {
+            lsn = fixture_append(&f, log[i], 1, 3, PAYLOAD_BYTES);
+        }
+        fixture_wait(&f, lsn);
+    }
+    assert_int_equal(store_sync(f.store, true), STATUS_OK);
+    (void)printf("file-writes-200-shards %lu\n", (unsigned long)counted.segment_writes);
+    fixture_release(&f);
+}
+
 void print_file_costs(void)
 {
     struct store_fixture f;
     struct disk disk = *disk_os();
     disk.open = open_counted;
     disk.read = read_counted;
-    disk.write = write_counting_lists;
+    disk.write = write_counted;
     disk.is_os = false;
     counted.list_fd = -1;
     fixture_init(&f);
@@ -86,6 +150,7 @@ void print_file_costs(void)
     read_pages(&f, &offset, 100);
     (void)printf("file-opens %lu\nfile-reads %lu\nfile-bytes %lu\n", (unsigned long)counted.opens,
                  (unsigned long)counted.reads, (unsigned long)counted.bytes);
+    print_growths(&f, &disk);
     fixture_close(&f);
     fixture_open(&f);
     assert_int_equal(store_sync(f.store, true), STATUS_OK);
@@ -94,4 +159,5 @@ void print_file_costs(void)
     read_pages(&f, &offset, 100);
     (void)printf("file-bytes-restarted %lu\n", (unsigned long)counted.bytes);
     fixture_release(&f);
+    print_wide_writes(&disk);
 }
