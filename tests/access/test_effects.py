@@ -164,8 +164,9 @@ class Round:
         self.effects, self.has_succeeded, self.last_text = set(), False, ""
 
     def run(self):
+        shares = self.call.changes is False and self.call.given != "rejecting_delivery"  # a scene has one delivery
         while self.waiting:
-            with contextlib.nullcontext(self.site.shared) if self.call.changes is False else MarkedScene(self.site) as scene:
+            with contextlib.nullcontext(self.site.shared) if shares else MarkedScene(self.site) as scene:
                 self.use(scene)
 
     def use(self, scene):
