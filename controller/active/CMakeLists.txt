@@ -14,7 +14,7 @@ weir_library(controller_active
             queues/topic_space.c
             archive/archive.c archive/archive_change.c archive/archive_cover.c archive/archive_disks.c archive/archive_recovery.c
             archive/archive_keys.c archive/archive_recovery_key.c archive/archive_safe.c archive/archive_status.c archive/archive_sync.c archive/archive_undo.c archive/escrow_feed.c archive/escrow_page.c
-            archive/escrow_return.c
+            archive/escrow_access.c archive/escrow_return.c
             site/archive_calls.c site/site.c site/site_claims.c site/site_holdings.c site/site_lost.c site/site_switch.c site/standby.c
             site/standby_control.c site/standby_reports.c site/standby_services.c
             definitions/definitions.c definitions/registries.c definitions/sql_rules.c

@@ -45,12 +45,11 @@ bool controller_awaits_escrow(const struct controller *c)
     return db_is_to_be_renewed(c->db) || (settings != NULL && settings->escrow_above != 0);
 }
 
-/* That changes the policies of keys, queues and topics. */
-static bool deletes_principal(const Weir__CmdRights *in)
+static bool changes_escrowed_attributes(Weir__StreamControl__KindCase kind)
 {
-    return in->n_rows > 0 && in->rows[0]->gone &&
-           (in->rows[0]->kind == WEIR__RIGHTS_ROW__KIND__USER ||
-            in->rows[0]->kind == WEIR__RIGHTS_ROW__KIND__ROLE);
+    return kind == WEIR__STREAM_CONTROL__KIND_ENCRYPTION ||
+           kind == WEIR__STREAM_CONTROL__KIND_KAFKA || kind == WEIR__STREAM_CONTROL__KIND_POLICY ||
+           kind == WEIR__STREAM_CONTROL__KIND_TAGS;
 }
 
 static bool changes_archive_rows(const Weir__CmdArchive *in)
@@ -64,12 +63,12 @@ static bool changes_escrowed_rows(const Weir__Command *command)
     Weir__Command__KindCase kind = command->kind_case;
     return kind == WEIR__COMMAND__KIND_RING || kind == WEIR__COMMAND__KIND_DATA_KEY ||
            kind == WEIR__COMMAND__KIND_RESHARD || kind == WEIR__COMMAND__KIND_SCALE ||
-           (kind == WEIR__COMMAND__KIND_RIGHTS && deletes_principal(command->rights)) ||
+           kind == WEIR__COMMAND__KIND_RIGHTS || kind == WEIR__COMMAND__KIND_KEY_CREATE ||
+           kind == WEIR__COMMAND__KIND_KEY_ENABLE || kind == WEIR__COMMAND__KIND_KEY_DELETE ||
            (kind == WEIR__COMMAND__KIND_ARCHIVE && changes_archive_rows(command->archive)) ||
            (kind == WEIR__COMMAND__KIND_QUEUE && command->queue->escrow == NULL) ||
            (kind == WEIR__COMMAND__KIND_STREAM_CONTROL &&
-            (command->stream_control->control->kind_case == WEIR__STREAM_CONTROL__KIND_ENCRYPTION ||
-             command->stream_control->control->kind_case == WEIR__STREAM_CONTROL__KIND_KAFKA));
+            changes_escrowed_attributes(command->stream_control->control->kind_case));
 }
 
 enum status command_submit(struct controller *c, Weir__Command *command, uint32_t weight,

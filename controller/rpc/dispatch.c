@@ -82,6 +82,30 @@ static bool is_about_queues_or_topics(enum rpc_method method)
     return (method >= RPC_QUEUE_CONTROL && method <= RPC_TOPIC_REPORT) || method == RPC_GIVE_UP;
 }
 
+/* The backup may have users and keys that were deleted since. Brokers that cannot fetch them refuse users. */
+static bool relies_on_permissions(const struct session_call *call)
+{
+    enum rpc_method method = call->method;
+    return call->caller.role == RPC_ROLE_USER || method == RPC_GET_RIGHTS ||
+           method == RPC_SIGNING_KEYS || method == RPC_VERIFIERS || method == RPC_DATA_KEYS ||
+           method == RPC_SERVICE_REQUEST || method == RPC_WEB_IDENTITY ||
+           method == RPC_RIGHTS_CONTROL || method == RPC_KEY_CONTROL;
+}
+
+/* True: the call is answered. */
+static bool refuses_until_escrow(struct controller *c, struct session_call *call)
+{
+    bool refuses = (is_about_queues_or_topics(call->method) || relies_on_permissions(call)) &&
+                   controller_awaits_escrow(c);
+    if (refuses) {
+        session_reply_error(
+            call, STATUS_UNAVAILABLE, NULL,
+            "the restored controllers wait for the brokers' copy of permissions, "
+            "queues and topics: start the missing brokers, or replace and remove them");
+    }
+    return refuses;
+}
+
 /* A guest has no metadata, so it is told an address. */
 static void redirect_guest(struct controller *c, struct session_call *call)
 {
@@ -103,10 +127,7 @@ static void answer(struct controller *c, const struct call_entry *entry, struct 
                                                                   : reach_redirect)(c, call);
         return;
     }
-    if (is_about_queues_or_topics(call->method) && controller_awaits_escrow(c)) {
-        session_reply_error(call, STATUS_UNAVAILABLE, NULL,
-                            "the restored controllers wait for the brokers' copy of queues and "
-                            "topics: start the missing brokers, or replace and remove them");
+    if (refuses_until_escrow(c, call)) {
         return;
     }
     ProtobufCMessage *in =
@@ -139,7 +160,8 @@ void dispatch_call(struct session *session, struct session_call *call)
         reach_note_call(c, session);
     }
     bool is_of_process = call->method >= RPC_LOG_LEVEL && call->method <= RPC_AUDIT_LOG;
-    if ((is_of_process && !judge_call(c, call, NULL)) || process_called(&c->node->process, call)) {
+    if ((is_of_process && (refuses_until_escrow(c, call) || !judge_call(c, call, NULL))) ||
+        process_called(&c->node->process, call)) {
         return;
     }
     for (size_t i = 0; client->session != NULL && i < sizeof(calls) / sizeof(calls[0]); i++) {

@@ -8,8 +8,9 @@ import struct
 import time
 
 import pytest
-from harness import ACCOUNT, attempt, error_of, wait_for, wait_until
+from harness import ACCOUNT, attempt, error_of, patient, policy, wait_for, wait_until
 from harness.base import FAKETIME
+from harness.running import Running
 
 pytestmark = pytest.mark.cluster(controllers=1, deliveries=1, settings=["journal-files=3", "ring-bytes=16MiB"])
 
@@ -148,6 +149,70 @@ def test_a_broker_that_missed_a_restore_gets_the_access_keys(site):
     wait_for("the second key is rejected", 20, lambda: not is_known(second))
 
 
+@pytest.mark.parametrize("restarted", [(), BROKERS])
+def test_a_restore_gives_back_no_permission(site, restarted, tmp_path):
+    def may_put(env):
+        return cluster.run("weir", "put", "orders", "--give-up", "5s", stdin="x\n", env=env, check=False).returncode == 0
+
+    admin, cluster, iam = site.admin, site.cluster, site.admin.iam
+    cluster.create("orders", 1)
+    stream = site.arn("kinesis", "stream/orders")
+    kept, deleted, disabled, demoted, removed = (admin.user(policy("kinesis:*")) for _ in range(5))
+    guest = admin.user()
+    admin.kinesis.put_resource_policy(ResourceARN=stream, Policy=policy("kinesis:*", stream, Principal={"AWS": guest.arn}))
+    site.ctl("certificate", "issue", "ann", "--role", "admin", "--ca-dir", str(site.dir / "certs"), "--out", str(tmp_path))
+    ann = cluster.env | {"WEIR_CERT": str(tmp_path / "ann.crt"), "WEIR_KEY": str(tmp_path / "ann.key")}
+    barred = {"deleted": deleted.env, "disabled": disabled.env, "demoted": demoted.env, "removed": removed.env, "guest": guest.env, "ann": ann}
+    assert all(map(may_put, barred.values()))
+    site.back_up()
+
+    for user in deleted, removed:
+        site.ctl("key", "delete", user.key[0])
+    iam.update_access_key(UserName=disabled.name, AccessKeyId=disabled.key[0], Status="Inactive")
+    if restarted:  # a new active controller continues the copies
+        site.each("term", "controller-1")
+        site.each("start", "controller-1")
+    for user in demoted, removed:
+        iam.delete_user_policy(UserName=user.name, PolicyName="p0")
+    iam.delete_user(UserName=removed.name)
+    admin.kinesis.delete_resource_policy(ResourceARN=stream)
+    site.ctl("certificate", "revoke", "ann")
+    later = admin.user(policy("kinesis:*"))
+    cluster.create("the-last-change", 1)
+    wait_for("the copies are current", 20, lambda: all(b"the-last-change" in (site.dir / name / "data/escrow").read_bytes() for name in BROKERS))
+
+    with Running(kept.env, "weir", "put", "orders") as producer:
+        producer.stdin.write("before\n")
+        wait_for("it is connected", 20, lambda: "before" in cluster.run("weir", "get", "orders").stdout)
+        site.restore(lambda: site.each("term", *restarted))
+        producer.stdin.write("meanwhile\n")
+        if restarted:
+            assert "start the missing brokers" in deleted.run("weir", "stream", "list", "--timeout", "5s", check=False).stderr
+            site.each("start", *restarted)
+        producer.stdin.close()
+        assert producer.wait(patient(60)) == 0
+    site.wait_healthy()
+    assert [name for name, env in barred.items() if may_put(env)] == []
+    assert may_put(later.env)
+    assert error_of(iam.get_user, UserName=removed.name) == "NoSuchEntity"
+    assert "as in the backup" not in site.ctl("events").stdout
+
+
+def test_a_restore_gives_back_no_destroyed_key(site, monkeypatch):
+    def keys():
+        return site.ctl("keyring", "list").stdout
+
+    key = site.admin.kms.create_key()["KeyMetadata"]["KeyId"]
+    site.back_up()
+    site.admin.kms.schedule_key_deletion(KeyId=key, PendingWindowInDays=7)
+    site.restart_later(monkeypatch, 8, "controller-1", *BROKERS)
+    wait_for("it is destroyed", 90, lambda: key not in keys())
+    wait_for("no broker has it", 30, lambda: not any(key.encode() in (site.dir / name / "data/escrow").read_bytes() for name in BROKERS))
+    site.restore()
+    site.wait_restored()
+    assert key not in keys() and "alias/aws/kinesis" in keys()
+
+
 @pytest.mark.main
 def test_a_restore_keeps_what_has_moved_since(site):
     queues = "jobs", "pay.fifo"
@@ -156,8 +221,10 @@ def test_a_restore_keeps_what_has_moved_since(site):
     for queue in queues:
         site.queue("create", queue, *(["--deduplication-scope", "group"] if "." in queue else []))
         site.send(queue, "before")
+    leaked = site.admin.user().key[0]
     site.back_up()
     site.queue("delete", "deleted")
+    site.ctl("key", "delete", leaked)
     site.ctl("keyring", "create", "--alias", "later")
     for queue in queues:
         site.ctl("queue", "parts", queue, "2")
@@ -168,6 +235,7 @@ def test_a_restore_keeps_what_has_moved_since(site):
     site.restore()
     site.wait_restored()
     assert [(ledger["name"], ledger["parts"]) for ledger in site.ledgers()] == ledgers
+    assert leaked not in site.ctl("key", "list").stdout
     for queue in queues:
         site.send(queue, "after")
         site.expect(queue, "before", "split", "encrypted", "after")
@@ -460,6 +528,7 @@ def test_copies_with_a_wrong_signature_are_not_used(site):
     site.each("start", *BROKERS)
     site.expect("jobs", "kept")
     assert len(site.admin.sqs.list_queues()["QueueUrls"]) == 1
+    assert "no broker had a copy of the permissions" in site.ctl("events").stdout
 
 
 # ---- giving up ----

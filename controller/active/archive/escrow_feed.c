@@ -27,11 +27,19 @@
 enum { POLL_MS = 10000, CACHE_MS = 30000, CHANGES_MAX = 100000 };
 
 struct change {
-    enum { CHANGED_KEY, CHANGED_STREAM, CHANGED_SHARD } kind;
+    enum {
+        CHANGED_KEY,
+        CHANGED_STREAM,
+        CHANGED_SHARD,
+        CHANGED_ALL_PERMISSIONS,
+        CHANGED_RIGHTS,
+        CHANGED_ACCESS_KEY
+    } kind;
+    Weir__RightsRow__Kind rights_kind;
     uint32_t row_bytes;
     uint8_t *row; /* in the cache, or NULL */
     union {
-        const char *key;
+        const char *name; /* of rights, or the ID of a key */
         uint32_t stream;
         uint64_t shard;
     };
@@ -58,10 +66,13 @@ struct escrow_feed {
     struct change *changes;
     size_t count, capacity, first_count;
     struct idmap shards;             /* struct noted_shard */
-    struct arena key_ids, cache;     /* of the changes */
+    struct arena names, cache;       /* of the changes */
     uint64_t cached_until_ms;        /* 0: the cache is empty */
     struct db_ids keys, former_keys; /* sorted hashes: of each key's row, and of its ID */
     size_t staying_keys;             /* of the former ones */
+    bool has_permissions;
+    uint64_t rights_version, keys_version; /* up to which their changes are in the list */
+    struct escrow_access_keys access_keys;
     struct poll *polls;
     size_t poll_count, poll_capacity;
     struct failure *failures;
@@ -84,6 +95,16 @@ static void note(struct escrow_feed *feed, struct change change)
     }
 }
 
+static void note_named(struct escrow_feed *feed, struct change change, const char *name)
+{
+    change.name = (const char *)arena_copy(&feed->names, bytes_of_string(name)).data;
+    if (change.name != NULL) {
+        note(feed, change);
+    } else {
+        feed->id = 0;
+    }
+}
+
 static void note_stream(struct escrow_feed *feed, uint32_t id)
 {
     note(feed, (struct change){.kind = CHANGED_STREAM, .stream = id});
@@ -100,9 +121,10 @@ static void clear_cache(struct escrow_feed *feed)
 
 static void clear_list(struct escrow_feed *feed)
 {
-    feed->count = feed->keys.count = 0;
+    feed->count = feed->keys.count = feed->access_keys.count = 0;
+    feed->rights_version = feed->keys_version = 0;
     clear_cache(feed);
-    arena_release(&feed->key_ids);
+    arena_release(&feed->names);
     idmap_free_nodes(&feed->shards);
 }
 
@@ -179,12 +201,7 @@ static void note_key_if_changed(const Weir__RingKey *key, void *context)
     size_t id_bytes = strlen(key->id) + (key->n_versions == 0);
     feed->staying_keys += add_hash(feed, bytes_of(key->id, id_bytes));
     if (!add_hash(feed, bytes_of(data, weir__ring_key__pack(key, data)))) {
-        const struct bytes id = arena_copy(&feed->key_ids, bytes_of_string(key->id));
-        if (id.data == NULL) {
-            feed->id = 0;
-            return;
-        }
-        note(feed, (struct change){.kind = CHANGED_KEY, .key = (const char *)id.data});
+        note_named(feed, (struct change){.kind = CHANGED_KEY}, key->id);
     }
 }
 
@@ -208,6 +225,38 @@ static void note_keys(const struct controller *c)
     free(feed->former_keys.id);
 }
 
+static void note_rights(const Weir__RightsRow *row, void *feed)
+{
+    note_named(feed, (struct change){.kind = CHANGED_RIGHTS, .rights_kind = row->kind}, row->name);
+}
+
+static void note_access_key(const char *id, void *feed)
+{
+    note_named(feed, (struct change){.kind = CHANGED_ACCESS_KEY}, id);
+}
+
+static void note_permissions(const struct controller *c)
+{
+    struct escrow_feed *feed = own(c);
+    const Weir__ClusterSettings *settings = watch_settings(c->watch);
+    if (feed->has_permissions && settings->rights_version != feed->rights_version) {
+        db_rights_each(c->db, feed->rights_version, note_rights, feed);
+    }
+    if (feed->has_permissions && settings->keys_version != feed->keys_version &&
+        !escrow_compare_access_keys(&feed->access_keys, c->db, note_access_key, feed)) {
+        feed->id = 0;
+    }
+    feed->rights_version = settings->rights_version;
+    feed->keys_version = settings->keys_version;
+}
+
+/* The cluster was upgraded, or rows of deleted rights were forgotten before they were noted. */
+static bool lacks_permissions(const struct controller *c)
+{
+    return own(c)->has_permissions != escrow_has_permissions(c) ||
+           own(c)->rights_version < watch_settings(c->watch)->rights_since;
+}
+
 static void make_list(const struct controller *c)
 {
     struct escrow_feed *feed = own(c);
@@ -215,6 +264,11 @@ static void make_list(const struct controller *c)
     const struct db_stream *const *streams = watch_streams(c->watch, &count);
     feed->id = random_u64() | 1;
     clear_list(feed);
+    feed->has_permissions = escrow_has_permissions(c);
+    if (feed->has_permissions) {
+        note(feed, (struct change){.kind = CHANGED_ALL_PERMISSIONS});
+    }
+    note_permissions(c);
     note_keys(c);
     for (size_t i = 0; i < count; i++) {
         note_stream(feed, streams[i]->id);
@@ -229,7 +283,8 @@ static void make_list(const struct controller *c)
 static void on_applied(struct controller *c, const struct db_changes *changes)
 {
     struct escrow_feed *feed = own(c);
-    if (feed->id == 0 || feed->count > feed->first_count + db_history_bound(c->db, CHANGES_MAX)) {
+    if (feed->id == 0 || lacks_permissions(c) ||
+        feed->count > feed->first_count + db_history_bound(c->db, CHANGES_MAX)) {
         feed->id = 0;
         return;
     }
@@ -246,6 +301,7 @@ static void on_applied(struct controller *c, const struct db_changes *changes)
     if (changes->for_archive) {
         note_keys(c);
     }
+    note_permissions(c);
 }
 
 /* While there are former cluster keys: every copy is written anew. */
@@ -321,7 +377,13 @@ static bool pack_row(const struct controller *c, const struct change *change,
                      struct escrow_rows *rows)
 {
     if (change->kind == CHANGED_KEY) {
-        escrow_add_key(rows, c->db, change->key);
+        escrow_add_key(rows, c->db, change->name);
+    } else if (change->kind == CHANGED_ALL_PERMISSIONS) {
+        escrow_add_permissions_begin(rows);
+    } else if (change->kind == CHANGED_RIGHTS) {
+        escrow_add_rights(rows, c->db, change->rights_kind, change->name);
+    } else if (change->kind == CHANGED_ACCESS_KEY) {
+        escrow_add_access_key(rows, c->db, change->name);
     } else if (change->kind == CHANGED_SHARD) {
         escrow_add_shard(rows, c, change->shard);
     } else {
@@ -513,6 +575,7 @@ static void end(struct controller *c)
     clear_list(feed);
     free(feed->changes);
     free(feed->keys.id);
+    free(feed->access_keys.key);
     free(feed->polls);
     free(feed->failures);
     *feed = (struct escrow_feed){0};

@@ -36,6 +36,36 @@ void escrow_add_key(struct escrow_rows *rows, struct db *db, const char *id)
     }
 }
 
+void escrow_add_permissions_begin(struct escrow_rows *rows)
+{
+    add(rows, ROW(PERMISSIONS_BEGIN, permissions_begin, true));
+}
+
+void escrow_add_rights(struct escrow_rows *rows, struct db *db, Weir__RightsRow__Kind kind,
+                       const char *name)
+{
+    Weir__RightsRow gone = WEIR__RIGHTS_ROW__INIT, *row = db_rights_get(db, kind, name);
+    gone.kind = kind;
+    gone.name = (char *)(uintptr_t)name;
+    gone.gone = true;
+    add(rows, ROW(RIGHTS, rights, row != NULL ? row : &gone));
+    weir__rights_row__free_unpacked(row, NULL);
+}
+
+void escrow_add_access_key(struct escrow_rows *rows, struct db *db, const char *id)
+{
+    Weir__EscrowAccessKey message = WEIR__ESCROW_ACCESS_KEY__INIT;
+    struct db_key key;
+    message.id = (char *)(uintptr_t)id;
+    if (db_key_get(db, id, &key)) {
+        message.name = key.name;
+        message.enabled = key.enabled;
+        message.created_ms = key.created_ms;
+        message.sealed = (ProtobufCBinaryData){key.sealed_bytes, key.sealed};
+    }
+    add(rows, ROW(ACCESS_KEY, access_key, &message));
+}
+
 uint64_t escrow_add_since(struct escrow_rows *rows, struct db *db, uint64_t revision)
 {
     Weir__QueueRow *queue = db_queue_since(db, DB_QUEUES_ALL, revision, &rows->arena);
@@ -165,6 +195,7 @@ void escrow_add_stream(struct escrow_rows *rows, const struct controller *c, uin
         info.shard_count = stream.shard_count;
         info.attributes = attributes;
         info.retention_hours = stream.retention_hours;
+        message.has_permissions = escrow_has_permissions(c);
         message.is_resharding = db_reshard_get(c->db, id, &message.reshard_target);
         if (stream_is_hidden(stream.name)) {
             describe_hidden(c, &stream, &rows->arena, &message);

@@ -17,6 +17,10 @@ enum {
     FIRST_SHARDS_MAX = 2000, /* in the row of a new stream, which must fit a command */
 };
 
+#define PERMISSIONS_OF_BACKUP                                                                   \
+    "no broker had a copy of the permissions, so they are as in the backup: delete and revoke " \
+    "again the users, keys and certificates that were removed since"
+
 struct offer {
     uint32_t broker;
     uint64_t at_ms;
@@ -43,7 +47,7 @@ struct fetched {
     struct row *current;
     size_t current_count, current_capacity;
     size_t proposed; /* of `rows`, and then of `current` */
-    bool is_complete;
+    bool is_complete, has_permissions;
 };
 
 struct escrow_return {
@@ -136,6 +140,7 @@ static void choose(struct controller *c)
         trace(TRACE_INFO, "restore", "taking queues, topics and keys from broker-%u", best->broker);
         r->fetched.broker = best->broker;
     } else {
+        r->fetched.has_permissions = best != NULL; /* the backup has them */
         trace(TRACE_INFO, "restore", "no broker has newer queues, topics or keys than the backup");
         r->fetched.is_complete = true;
     }
@@ -159,6 +164,10 @@ static uint64_t id_of(const Weir__EscrowRow *row)
     case WEIR__ESCROW_ROW__KIND_SUBSCRIPTION:
         return hash_name(bytes_of(row->subscription->id.data, row->subscription->id.len)) +
                row->subscription->since;
+    case WEIR__ESCROW_ROW__KIND_RIGHTS:
+        return hash_name(bytes_of_string(row->rights->name)) << 4 | (uint64_t)row->rights->kind;
+    case WEIR__ESCROW_ROW__KIND_ACCESS_KEY:
+        return hash_name(bytes_of_string(row->access_key->id));
     default:
         return 0;
     }
@@ -243,10 +252,32 @@ static bool add_new_streams(const struct controller *c, struct fetched *f)
     return true;
 }
 
+static void void_permissions(struct fetched *f)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < f->count; i++) {
+        Weir__EscrowRow__KindCase kind = f->rows[i].kind;
+        if (kind != WEIR__ESCROW_ROW__KIND_KEY && kind != WEIR__ESCROW_ROW__KIND_RIGHTS &&
+            kind != WEIR__ESCROW_ROW__KIND_ACCESS_KEY) {
+            f->rows[kept] = f->rows[i];
+            f->rows[kept].number = kept;
+            kept++;
+        }
+    }
+    f->count = kept;
+}
+
 /* False: out of memory. */
 static bool keep_row(struct fetched *f, const Weir__EscrowRow *row, struct bytes packed)
 {
-    const struct row kept = {row->kind_case, id_of(row), f->count, packed};
+    bool begins = row->kind_case == WEIR__ESCROW_ROW__KIND_PERMISSIONS_BEGIN;
+    if (begins) {
+        void_permissions(f);
+        f->has_permissions = true;
+    }
+    /* Without a kind it sorts first. */
+    const struct row kept = {begins ? WEIR__ESCROW_ROW__KIND__NOT_SET : row->kind_case, id_of(row),
+                             f->count, packed};
     if (row->kind_case == WEIR__ESCROW_ROW__KIND_SUBSCRIPTION && row->subscription->until == 0) {
         if (!ARRAY_ROOM(f->current, f->current_count, f->current_capacity)) {
             return false;
@@ -450,6 +481,10 @@ static void on_applied(struct controller *c, const struct db_changes *changes)
 {
     (void)changes;
     if (own(c)->is_waiting && !controller_awaits_escrow(c)) {
+        if (own(c)->fetched.is_complete && !own(c)->fetched.has_permissions) {
+            trace(TRACE_WARNING, "restore", "%s", PERMISSIONS_OF_BACKUP);
+            command_note(c, "%s", PERMISSIONS_OF_BACKUP);
+        }
         end(c);
         elections_all_rows(c);
     }

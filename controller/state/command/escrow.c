@@ -2,6 +2,9 @@
  * again. Each row comes once, after those that it refers to. A malformed one is skipped. */
 #include "controller/state/command/escrow.h"
 
+#include <stdio.h>
+#include <string.h>
+
 #include "base/check.h"
 #include "base/cleanup.h"
 #include "base/minmax.h"
@@ -62,6 +65,42 @@ static void restore_key(struct db *db, const Weir__RingKey *key)
         remove_alias(db, key->aliases[i]);
     }
     db_ring_put(db, key);
+}
+
+static void restore_access_key(struct db *db, const Weir__EscrowAccessKey *in)
+{
+    struct db_key key = {.enabled = in->enabled,
+                         .created_ms = in->created_ms,
+                         .sealed_bytes = (uint32_t)in->sealed.len};
+    if (in->sealed.len > 0 && in->sealed.len <= sizeof(key.sealed)) {
+        (void)snprintf(key.id, sizeof(key.id), "%s", in->id);
+        (void)snprintf(key.name, sizeof(key.name), "%s", in->name);
+        memcpy(key.sealed, in->sealed.data, in->sealed.len);
+        db_key_put(db, &key);
+    }
+}
+
+/* False: the row is of another kind. */
+static bool restore_permission(struct db *db, const Weir__EscrowRow *row)
+{
+    if (row->kind_case == WEIR__ESCROW_ROW__KIND_PERMISSIONS_BEGIN) {
+        db_permissions_clear(db);
+    } else if (row->kind_case == WEIR__ESCROW_ROW__KIND_ACCESS_KEY) {
+        restore_access_key(db, row->access_key);
+    } else if (row->kind_case != WEIR__ESCROW_ROW__KIND_RIGHTS) {
+        return false;
+    } else if (!row->rights->gone) {
+        db_rights_put(db, row->rights);
+    }
+    return true;
+}
+
+/* Whoever has permissions of an earlier version needs all of them. */
+static void raise_permission_versions(Weir__ClusterSettings *settings, uint64_t now_ms)
+{
+    settings->rights_version = max_u64(now_ms, settings->rights_version + 1);
+    settings->rights_since = settings->rights_version;
+    settings->keys_version = max_u64(now_ms, settings->keys_version + 1);
 }
 
 static bool is_well_formed(const Weir__QueueRow *row)
@@ -149,14 +188,21 @@ void escrow_restore(struct queue_change *c)
     if (in->is_first || in->clears > 0) {
         db_queues_clear(c->db, in->revision, in->is_first ? (uint64_t)INT64_MAX : in->clears);
     }
+    bool has_permissions = false;
     for (size_t i = 0; i < in->n_rows; i++) {
         const Weir__EscrowRow *row =
             weir__escrow_row__unpack(IN_ARENA(&c->arena), in->rows[i].len, in->rows[i].data);
         CHECK(!c->arena.failed);
-        if (row != NULL) {
+        if (row != NULL && restore_permission(c->db, row)) {
+            has_permissions = true;
+        } else if (row != NULL) {
             restore_row(c, row);
         }
         arena_reuse(&c->arena);
+    }
+    if (has_permissions) {
+        raise_permission_versions(settings, db_meta(c->db)->time_ms);
+        db_settings_put(c->db, settings);
     }
     if (!in->is_last) {
         return;
@@ -164,6 +210,7 @@ void escrow_restore(struct queue_change *c)
     if (in->revision != 0) {
         escrow_finish_streams(c);
         db_cursors_drop_orphans(c->db);
+        db_key_uses_drop_orphans(c->db);
         db_event(c->db, DB_TOPIC_QUEUE, "", "queues and topics were restored from the brokers");
     }
     settings->escrow_above = 0;

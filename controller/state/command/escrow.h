@@ -1,5 +1,5 @@
 /* Private to controller/state/command: the brokers' copy (proto/schema/escrow.proto) replaces a
- * restored backup's rows on queues, topics, keys and reshards. */
+ * restored backup's rows on queues, topics, keys, permissions and reshards. */
 #pragma once
 
 #include "controller/state/command/queues.h"

@@ -313,6 +313,39 @@ static void restore_retention_size(struct db *db, const struct db_stream *stream
     }
 }
 
+/* Policies can name tags. A consumer that was deregistered since keeps no policy. */
+static void restore_policies(struct db *db, uint32_t stream, const Weir__StreamAttributes *from)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    AUTO(attributes_free) Weir__StreamAttributes *old = db_attributes_get(db, stream);
+    if (old == NULL) {
+        return;
+    }
+    Weir__StreamAttributes merged = *old;
+    Weir__Consumer *consumers = arena_take(&arena, (old->n_consumers + 1) * sizeof(*consumers));
+    merged.consumers = arena_take(&arena, (old->n_consumers + 1) * sizeof(Weir__Consumer *));
+    CHECK(!arena.failed);
+    merged.policy = from->policy;
+    merged.policy_binds = from->policy_binds;
+    merged.tags = from->tags;
+    merged.n_tags = from->n_tags;
+    for (size_t i = 0; i < old->n_consumers; i++) {
+        static const Weir__Consumer gone = WEIR__CONSUMER__INIT;
+        const Weir__Consumer *newer = &gone;
+        for (size_t k = 0; k < from->n_consumers; k++) {
+            bool is_same = from->consumers[k]->created_s == old->consumers[i]->created_s;
+            newer = is_same ? from->consumers[k] : newer;
+        }
+        consumers[i] = *old->consumers[i];
+        consumers[i].policy = newer->policy;
+        consumers[i].policy_binds = newer->policy_binds;
+        consumers[i].tags = newer->tags;
+        consumers[i].n_tags = newer->n_tags;
+        merged.consumers[i] = &consumers[i];
+    }
+    db_attributes_put(db, stream, &merged);
+}
+
 void escrow_restore_stream(struct queue_change *c, const Weir__EscrowStream *in)
 {
     struct db_stream stream;
@@ -328,6 +361,9 @@ void escrow_restore_stream(struct queue_change *c, const Weir__EscrowStream *in)
         }
         restore_retention_size(c->db, &stream, in->info->attributes->retention_mib);
         restore_encryption(c->db, stream.id, in->info->attributes);
+        if (in->has_permissions) {
+            restore_policies(c->db, stream.id, in->info->attributes);
+        }
         restore_archiving(c->db, &stream, in);
         kafka_topic_restore(c->db, &stream, in->info->attributes);
         restore_reshard(c, stream, in);

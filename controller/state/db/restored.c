@@ -70,6 +70,19 @@ bool db_escrow_take_due(struct db *db)
            !DB_ONE(db, DB_USE(db, DB_RESTORED_GET, (int)DB_RESTORED_FROM_ARCHIVE), version);
 }
 
+void db_permissions_clear(struct db *db)
+{
+    db->changes.for_archive = true;
+    DB_RUN(db, DB_RIGHTS_CLEAR);
+    DB_RUN(db, DB_KEY_CLEAR);
+    DB_RUN(db, DB_RING_CLEAR);
+}
+
+void db_key_uses_drop_orphans(struct db *db)
+{
+    DB_RUN(db, DB_KEY_USE_ORPHANS);
+}
+
 bool db_recalls(const struct db *db)
 {
     return db->recalls;

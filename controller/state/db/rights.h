@@ -19,3 +19,8 @@ void db_rights_put(struct db *db, const Weir__RightsRow *row);
 /* How many are gone; forgets them. */
 uint64_t db_rights_gone(struct db *db);
 void db_rights_forget(struct db *db);
+
+/* For a restore. Removes all rights, access keys and keys of the ring; the access keys' last uses stay. */
+void db_permissions_clear(struct db *db);
+/* Removes the last uses of access keys that do not exist. */
+void db_key_uses_drop_orphans(struct db *db);
