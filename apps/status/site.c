@@ -8,6 +8,7 @@
 #include "apps/status/standby.h"
 #include "base/date.h"
 #include "client/admin/whole.h"
+#include "lib/archive/ready.h"
 #include "lib/archive/role.h"
 #include "proto/schema/site_rules.h"
 
@@ -65,6 +66,12 @@ void site_unprotected_text(const struct weir_archive *archive, char out[SITE_TEX
 static Weir__Site__Fence site_fence_of(const Weir__ArchiveStatus *status)
 {
     return status->site != NULL ? status->site->fence : SITE_FENCE(OPEN);
+}
+
+uint64_t site_cut_off_ms(const Weir__ArchiveStatus *status)
+{
+    const Weir__SiteServices *services = status->site != NULL ? status->site->services : NULL;
+    return status->settings != NULL ? standby_cut_off_ms(status->settings, services) : 0;
 }
 
 const char *site_role_name(const Weir__ArchiveStatus *status)
@@ -132,8 +139,7 @@ void site_write(const Weir__ArchiveStatus *status, struct json *json)
 {
     json_string(json, "role", site_role_name(status));
     standby_write(status, json);
-    json_number(json, "max_behind_ms",
-                status->settings != NULL ? status->settings->max_behind_ms : 0);
+    json_number(json, "max_behind_ms", site_cut_off_ms(status));
     site_write_holdings("unprotected", status->unprotected, json);
     site_write_holdings("came_back_empty", status->emptied, json);
     json_array_begin(json, "first_new_offsets");
@@ -174,8 +180,14 @@ static void judge_fence(struct judge *judge, const Weir__ArchiveStatus *status)
                 ? "if this lasts, repair the way to the store, or run weirctl site takeover at the standby"
                 : "wait: the switch succeeds or is given up within 60 s",
             "writes are refused, because the cluster is switching to its standby");
+    } else if (fence == SITE_FENCE(BEHIND) && status->settings->max_behind_ms == 0) {
+        judge_add(
+            judge, ABOUT(CODE(site_too_far_behind), "cluster", "", "weirctl archive status"),
+            OUTAGE,
+            "repair the store or its workers; or, if the standby has not taken over: weirctl archive set --max-behind off",
+            "writes are refused, because no worker reaches the store, and the standby may have taken over");
     } else if (fence == SITE_FENCE(BEHIND)) {
-        judge_duration(status->settings->max_behind_ms, text);
+        judge_duration(site_cut_off_ms(status), text);
         judge_add(
             judge, ABOUT(CODE(site_too_far_behind), "cluster", "", "weirctl archive status"),
             OUTAGE,

@@ -26,3 +26,6 @@ void judge_site(struct judge *judge, const Weir__ArchiveStatus *status);
 /* After all checks: removes the findings that follow from one of judge_site(), and whose advice would
  * mislead, as that a delivery which has to wait needs a worker. */
 void judge_without_site_effects(struct judge *judge);
+
+/* The limit of --max-behind that is in force, in ms; 0: there is none. */
+uint64_t site_cut_off_ms(const Weir__ArchiveStatus *status);

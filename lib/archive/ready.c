@@ -5,10 +5,13 @@
 #include <string.h>
 
 #include "base/minmax.h"
+#include "proto/schema/archive_rules.h"
 #include "proto/schema/site_rules.h"
 #include "proto/schema/site_services.h"
 
 #define LACKS "it lacks "
+
+enum { CUT_OFF_MS = 5 * 60 * 1000, CUT_OFF_LAGS = 5 };
 
 static const struct {
     enum site_service service;
@@ -31,7 +34,8 @@ static unsigned lacking_services(const Weir__SiteReport *report)
     const Weir__SiteServices *needs = report->needs, *has = report->has;
     return needs == NULL || has == NULL
                ? 0
-               : (needs->of_some & ~has->of_some) | (needs->of_all & ~has->of_all);
+               : (needs->of_some & ~has->of_some & ~(unsigned)SERVICE_FOLLOWED) |
+                     (needs->of_all & ~has->of_all);
 }
 
 static const char *first_lack(unsigned services)
@@ -126,4 +130,13 @@ struct readiness standby_readiness(const Weir__ArchiveStatus *status,
                                    const Weir__SiteReport *report)
 {
     return standby_judge(status, report, standby_reads_store(status));
+}
+
+uint64_t standby_cut_off_ms(const Weir__ArchiveSettings *archive,
+                            const Weir__SiteServices *services)
+{
+    bool is_followed = services != NULL && (services->of_some & SERVICE_FOLLOWED) != 0;
+    return archive->max_behind_ms == 0 && is_followed
+               ? max_u64(CUT_OFF_MS, CUT_OFF_LAGS * archive->lag_ms)
+               : archive_max_behind_ms(archive);
 }

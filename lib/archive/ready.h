@@ -42,3 +42,8 @@ enum { STANDBY_LACKS_BYTES = 280 };
 /* All that is behind STANDBY_SERVES_LESS, or "". For example: "it lacks Kafka's protocol
  * (kafka-listen-port), a weir-analyst". */
 void standby_lacks_text(const Weir__SiteReport *report, char out[STANDBY_LACKS_BYTES]);
+
+/* A44: after how many ms without a look at the claims a primary with these services refuses writes.
+ * 0: never. `services` may be NULL. */
+uint64_t standby_cut_off_ms(const Weir__ArchiveSettings *archive,
+                            const Weir__SiteServices *services);

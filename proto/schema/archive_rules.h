@@ -52,11 +52,21 @@ static inline bool archive_would_cover(const Weir__ArchiveSettings *archive,
            (stream->encrypted || archive_takes_plaintext(archive));
 }
 
+/* Values of max_behind_ms. Auto is stored as 0, and so is off before version 9 of commands. */
+#define ARCHIVE_MAX_BEHIND_AUTO UINT64_C(1) /* only in a SET */
+#define ARCHIVE_MAX_BEHIND_OFF  UINT64_MAX
+
+/* 0: it is auto or off. */
+static inline uint64_t archive_max_behind_ms(const Weir__ArchiveSettings *archive)
+{
+    return archive->max_behind_ms != ARCHIVE_MAX_BEHIND_OFF ? archive->max_behind_ms : 0;
+}
+
 /* It uses a setting that release 1.2 lacked, so it may rely on more: on a store that lets it list the
  * claims, and on a worker after a restart (A42). */
 static inline bool archive_needs_claims(const Weir__ArchiveSettings *archive)
 {
-    return archive->covers_all || archive->max_behind_ms != 0;
+    return archive->covers_all || archive_max_behind_ms(archive) != 0;
 }
 
 /* A retention by size needs brokers that hold all records, since only they count the bytes. */

@@ -11,5 +11,7 @@ enum site_service {
     SERVICE_NATIVE_ENDPOINTS = 64,
     SERVICE_DELIVERY = 1 << 16,
     SERVICE_ANALYST = 1 << 17,
+    SERVICE_FOLLOWED =
+        1 << 24, /* a standby follows it, and --max-behind is auto; no standby needs this */
     SERVICE_WORKERS = SERVICE_DELIVERY | SERVICE_ANALYST,
 };

@@ -253,6 +253,38 @@ def test_a_takeover_survives_a_power_cut_at_each_stage(sites):
 
 
 @pytest.mark.cluster(standby={"controllers": 3, "brokers": 4})
+def test_a_primary_without_its_store_stops_because_it_has_a_standby(sites):
+    def wait_limit(site, ms):
+        sites.wait(site, f"the limit is {ms} ms", lambda: sites.status(site)["max_behind_ms"] == ms)
+
+    a, b = sites.a, sites.b
+    fill(sites)
+    wait_limit(a, 300_000)
+    sites.wait_saved(a)
+    saved_ms = time.time() * 1000
+    sites.wait(b, "it has checked that state", lambda: sites.status(b)["standby"]["proven_ms"] > saved_ms + 3000)
+    a.local("term", "archivist-1")
+    put(a, "orders", "unsaved")
+    told = sites.ctl(b, TAKEOVER).stderr
+    assert "may be missing here" in told and "until about 5m after it last did" in told
+    wait_limit(b, 0)
+
+    sites.cut_power(a)
+    for name in a.names():
+        a.local("start", name)
+    sites.wait_role(a, "behind")
+    assert put(a, "orders", "stray", check=False).returncode != 0
+    assert "the standby may have taken over" in sites.findings(a)["site_too_far_behind"]["what"]
+    sites.ctl(a, "archive set --max-behind off")
+    put(a, "orders", "insisted")
+    assert "max-behind off" in sites.ctl(a, "archive status", check=False).stdout
+    sites.ctl(a, "archive set --max-behind auto")
+    wait_limit(a, 300_000)
+    a.local("start", "archivist-1")
+    sites.wait_role(a, "replaced")
+    assert sites.wait(a, "its loss is counted", lambda: a.json("weirctl", "site", "lost"))["records"] == 2
+
+
 def test_processes_that_were_down_join_the_new_primary(sites):
     b, absent = sites.b, ("controller-1", "broker-4")
     fill(sites)
@@ -371,6 +403,7 @@ def test_both_sites_say_what_is_wrong_with_the_standby(sites):
     assert "a takeover would lose" not in sites.ctl(a, "site status").stdout
     sites.ctl(a, "site forget b")
     assert not sites.findings(a) and not sites.objects("^sites/")
+    sites.wait(a, "it no longer depends on the store", lambda: sites.status(a)["max_behind_ms"] == 0)
     b.local("start", "archivist-1")
     sites.wait(a, "the standby reports again", lambda: [site["is_ready"] and not site["is_behind"] for site in sites.status(a)["sites"]] == [True])
 

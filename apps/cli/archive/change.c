@@ -7,6 +7,7 @@
 #include "client/admin/admin.h"
 #include "client/admin/whole.h"
 #include "lib/archive/location.h"
+#include "proto/schema/archive_rules.h"
 
 enum { SECOND_MS = 1000, HOUR_MS = 3600 * 1000 };
 
@@ -67,8 +68,9 @@ void archive_read_settings(struct values *values, struct archive_location *locat
 {
     const char *limit = values_text(values, "--max-behind");
     out->max_behind_ms =
-        limit != NULL && strcmp(limit, "off") == 0
-            ? UINT64_MAX
+        limit != NULL && strcmp(limit, "off") == 0 ? ARCHIVE_MAX_BEHIND_OFF
+        : limit != NULL && strcmp(limit, "auto") == 0
+            ? ARCHIVE_MAX_BEHIND_AUTO
             : period(values, "--max-behind", SECOND_MS, SECOND_MS, ARCHIVE_KEEP_MS_MAX);
     struct error bad = {0};
     enum status status = archive_location_read(values_text(values, "--bucket"),

@@ -41,10 +41,13 @@ static void print_settings(const struct weir_archive *archive)
     if (whole_archive_status(archive)->settings->covers_all) {
         (void)printf(", all streams, queues and topics");
     }
-    uint64_t max_behind_ms = whole_archive_status(archive)->settings->max_behind_ms;
-    if (max_behind_ms != 0) {
-        text_duration(max_behind_ms, lag);
-        (void)printf(", max-behind %s", lag);
+    const Weir__ArchiveStatus *status = whole_archive_status(archive);
+    uint64_t limit_ms = site_cut_off_ms(status);
+    text_duration(limit_ms, lag);
+    if (status->settings->max_behind_ms != 0) {
+        (void)printf(", max-behind %s", limit_ms != 0 ? lag : "off");
+    } else if (limit_ms != 0) {
+        (void)printf(", max-behind auto (%s, because it has a standby)", lag);
     }
     (void)printf("\nline      %016" PRIx64 "\n", archive->line);
     print_recovery_key(whole_archive_status(archive)->settings);

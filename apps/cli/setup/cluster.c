@@ -11,6 +11,7 @@
 #include "lib/archive/location.h"
 #include "lib/archive/row.h"
 #include "lib/archive_file/recovery_key.h"
+#include "proto/schema/archive_rules.h"
 #include "proto/schema/cluster_limits.h"
 #include "proto/schema/team.pb-c.h"
 
@@ -253,8 +254,11 @@ static void put_archive(struct setup *setup, struct setup_resource *resource,
     setup_put(setup, resource, "keep", setup_duration(setup, settings->keep_ms),
               setup_duration(setup, ARCHIVE_KEEP_MS));
     setup_put(setup, resource, "max-behind",
-              settings->max_behind_ms == 0 ? "off" : setup_duration(setup, settings->max_behind_ms),
-              "off");
+              settings->max_behind_ms == 0 ? "auto"
+              : settings->max_behind_ms == ARCHIVE_MAX_BEHIND_OFF
+                  ? "off"
+                  : setup_duration(setup, settings->max_behind_ms),
+              "auto");
     setup_put(setup, resource, "no-all", settings->covers_all ? NULL : "true", NULL);
     setup_put(setup, resource, "allow-clear", settings->allows_clear ? "true" : NULL, NULL);
 }
@@ -313,7 +317,8 @@ static void check_archive(struct setup *setup, struct setup_resource *wanted)
     report_values(setup, wanted, &values);
     settings.lag_ms = settings.lag_ms != 0 ? settings.lag_ms : ARCHIVE_LAG_MS;
     settings.keep_ms = settings.keep_ms != 0 ? settings.keep_ms : ARCHIVE_KEEP_MS;
-    settings.max_behind_ms = settings.max_behind_ms != UINT64_MAX ? settings.max_behind_ms : 0;
+    settings.max_behind_ms =
+        settings.max_behind_ms != ARCHIVE_MAX_BEHIND_AUTO ? settings.max_behind_ms : 0;
     settings.covers_all = setup_get(wanted, "no-all") == NULL;
     settings.allows_clear = setup_get(wanted, "allow-clear") != NULL;
     settings.recovery_key = admin_text(public_half(setup, wanted));

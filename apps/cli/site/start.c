@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "apps/cli/common/text.h"
 #include "apps/cli/common/values.h"
 #include "apps/cli/site/site.h"
 #include "apps/status/site.h"
@@ -219,8 +220,9 @@ int run_site_follow(struct program *program, const char *const *words)
     return code == EXIT_CODE_OK ? run_site_status(program, words) : code;
 }
 
-/* The controllers let a takeover wait for what may pass, so that is told first. */
-static void site_tell_hindrance(struct program *program)
+/* The controllers let a takeover wait for what may pass, so that is told first. `out_primary` gets the
+ * primary's services, which the takeover replaces, if they are known. */
+static void site_tell_hindrance(struct program *program, Weir__SiteServices *out_primary)
 {
     AUTO(arena_release) struct arena arena = {0};
     struct weir_error error;
@@ -232,6 +234,9 @@ static void site_tell_hindrance(struct program *program)
     } else if (status->own_report != NULL) {
         const struct readiness readiness = standby_readiness(status, status->own_report);
         standby_lacks_text(status->own_report, lacks);
+        if (status->own_report->needs != NULL) {
+            out_primary->of_some = status->own_report->needs->of_some;
+        }
         if (!readiness.can_take_over) {
             (void)fprintf(stderr, "not ready: %s\n",
                           status->own_report->obstacle[0] != '\0' ? status->own_report->obstacle
@@ -242,6 +247,36 @@ static void site_tell_hindrance(struct program *program)
     }
 }
 
+/* No site can tell a primary that is lost from one that is cut off from the store. */
+static void site_tell_old_primary(struct program *program, const Weir__SiteServices *primary)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    struct weir_error error;
+    const Weir__ArchiveStatus *status =
+        site_ask_status(program, program->timeout_ms, &arena, &error);
+    const Weir__SiteStart *began =
+        status != NULL && status->settings != NULL && status->site != NULL ? status->site->began
+                                                                           : NULL;
+    char when[TEXT_TIME_BYTES], limit[TEXT_DURATION_BYTES];
+    if (began != NULL && began->is_planned) {
+        return;
+    }
+    if (began != NULL && began->safe_ms != 0) {
+        text_time(began->safe_ms, when);
+        (void)fprintf(
+            stderr,
+            "warning: what the old primary has acknowledged after %s may be missing here.\n", when);
+    }
+    uint64_t limit_ms = began != NULL ? standby_cut_off_ms(status->settings, primary) : 0;
+    text_duration(limit_ms, limit);
+    (void)fprintf(stderr,
+                  "warning: if the old primary still runs and cannot reach the store, it goes on "
+                  "acknowledging writes that never arrive here, %s%s%s. Stop it, or keep clients "
+                  "away from it. weirctl site lost there counts what only it has.\n",
+                  limit_ms != 0 ? "until about " : "without a limit", limit_ms != 0 ? limit : "",
+                  limit_ms != 0 ? " after it last did" : "");
+}
+
 int run_site_takeover(struct program *program, const char *const *words)
 {
     static const Weir__SiteStart__Kind kind = START_KIND(TAKEOVER);
@@ -249,9 +284,13 @@ int run_site_takeover(struct program *program, const char *const *words)
     Weir__SiteControl request = WEIR__SITE_CONTROL__INIT;
     request.action = WEIR__SITE_CONTROL__ACTION__TAKEOVER;
     request.accept_loss = values_text(&values, "--accept-loss") != NULL;
-    site_tell_hindrance(program);
+    Weir__SiteServices primary = WEIR__SITE_SERVICES__INIT;
+    site_tell_hindrance(program, &primary);
     int code = site_control(program, &request);
     code = code == EXIT_CODE_OK ? site_await(program, site_is_restored, &kind) : code;
+    if (code == EXIT_CODE_OK) {
+        site_tell_old_primary(program, &primary);
+    }
     return code == EXIT_CODE_OK ? run_site_status(program, words) : code;
 }
 

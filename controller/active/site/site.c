@@ -8,6 +8,7 @@
 #include "controller/active/archive/archive.h"
 #include "controller/active/cluster/cluster.h"
 #include "controller/active/site/internal.h"
+#include "controller/core/site/site.h"
 #include "lib/archive/cut.h"
 #include "lib/archive/wire.h"
 
@@ -16,19 +17,14 @@ enum {
     STARTING_MS = 30000,      /* A42: writes wait for a look at most so long */
     STARTING_ALONE_MS = 3000, /* or so long, if no look is to be expected */
     BROKERS_RETURN_MS = 3000, /* to a controller that has just become active */
-    BEHIND_FOR_MS = 2000,     /* the lag can seem greater for a moment, when workers come or go */
-    BEHIND_GRACE_MS = 10000,  /* and for longer, to a controller that has just become active */
     STATE_PACE_MS = 5000,     /* changed positions may wait so long for the next state */
 };
 
 /* Times are controller_now(). */
 struct site_watch {
     Weir__Site__Fence fence; /* as it was last applied */
-    uint64_t began_ms, fenced_ms;
-    uint64_t token;     /* of the looks that have begun since the fence has last changed */
-    bool has_looked;    /* such a look has found no claim that replaces the cluster */
-    uint64_t looked_ms; /* when the last look began that found none */
-    uint64_t timely_ms; /* when the archive was last within --max-behind */
+    struct site_sight sight;
+    uint64_t token; /* of the looks that have begun since the fence has last changed */
     char doubtful[CLAIM_NAME_BYTES];
 };
 
@@ -59,7 +55,7 @@ static void site_propose_action(struct controller *c, Weir__CmdSite__Action acti
 
 uint64_t site_fenced_ms(const struct controller *c)
 {
-    return site_of(c)->fenced_ms;
+    return site_of(c)->sight.fenced_ms;
 }
 
 const char *site_doubtful_claim(const struct controller *c)
@@ -130,7 +126,7 @@ static bool site_judge_look(struct controller *c, const Weir__ClaimsLook *look, 
         return true; /* it acknowledges and deletes nothing anyway */
     }
     if (look->n_claims > 0 && !site_is_new(settings) && !is_starting && !has_brokers &&
-        controller_now(c) < w->began_ms + BROKERS_RETURN_MS) {
+        controller_now(c) < w->sight.began_ms + BROKERS_RETURN_MS) {
         return false; /* it cannot tell yet whether they run */
     }
     Weir__CmdSite command = WEIR__CMD_SITE__INIT;
@@ -166,9 +162,9 @@ Weir__ClaimsReply *site_take_look(struct controller *c, const Weir__ClaimsLook *
         return reply;
     }
     reply->is_judged = true;
-    w->looked_ms =
-        max_u64(w->looked_ms, controller_now(c) - min_u64(controller_now(c), look->age_ms));
-    w->has_looked |= look->token == w->token;
+    w->sight.looked_ms =
+        max_u64(w->sight.looked_ms, controller_now(c) - min_u64(controller_now(c), look->age_ms));
+    w->sight.has_looked |= look->token == w->token;
     if (site_was_handed_over(settings) ||
         (look->lacks_own && settings->site->stage != SITE_STAGE(UNCLAIMED))) {
         reply->own = site_write_claim(c, arena);
@@ -206,12 +202,12 @@ static void site_tend_claim(struct controller *c, const Weir__Site *site)
 
 /* ---- the fence ---- */
 
-/* What a restore would lose, or for how long another cluster may have replaced this one unnoticed. A
- * first upload does not count, nor does the time for which it holds a state back (A23). */
-static uint64_t site_behind_ms(const struct controller *c)
+/* What a restore would lose. A first upload does not count, nor does the time for which it holds a
+ * state back (A23). */
+static uint64_t site_unsaved_ms(const struct controller *c)
 {
     uint64_t now_ms = controller_clock_ms(c), unused = 0, state_pace_ms = STATE_PACE_MS;
-    uint64_t behind_ms = controller_now(c) - site_of(c)->looked_ms;
+    uint64_t behind_ms = 0;
     size_t count = 0;
     const struct db_stream *const *streams = watch_streams_in(c->watch, WATCH_ARCHIVED, &count);
     for (size_t i = 0; i < count; i++) {
@@ -239,40 +235,16 @@ static uint64_t site_starting_ms(const struct controller *c)
                                                                           : STARTING_ALONE_MS;
 }
 
-static Weir__Site__Fence site_wanted_fence(struct controller *c)
-{
-    struct site_watch *w = site_of(c);
-    const Weir__ArchiveSettings *archive = archive_settings(c);
-    uint64_t now_ms = controller_now(c), limit_ms = archive->max_behind_ms;
-    if (w->fence == SITE_FENCE(STARTING)) {
-        return w->has_looked                                 ? SITE_FENCE(OPEN)
-               : now_ms < w->fenced_ms + site_starting_ms(c) ? SITE_FENCE(STARTING)
-               : limit_ms != 0                               ? SITE_FENCE(BEHIND)
-                                                             : SITE_FENCE(OPEN);
-    }
-    if (limit_ms == 0) {
-        w->timely_ms = now_ms;
-        return SITE_FENCE(OPEN);
-    }
-    uint64_t behind_ms = site_behind_ms(c);
-    if (w->fence == SITE_FENCE(BEHIND)) {
-        return w->has_looked && behind_ms + archive->lag_ms / 2 < limit_ms ? SITE_FENCE(OPEN)
-                                                                           : SITE_FENCE(BEHIND);
-    }
-    w->timely_ms = behind_ms <= limit_ms ? now_ms : w->timely_ms;
-    return now_ms > max_u64(w->timely_ms + BEHIND_FOR_MS, w->began_ms + BEHIND_GRACE_MS)
-               ? SITE_FENCE(BEHIND)
-               : SITE_FENCE(OPEN);
-}
-
 static void site_tend_fence(struct controller *c)
 {
     Weir__CmdSite command = WEIR__CMD_SITE__INIT;
     command.action = SITE_ACTION(FENCE);
     command.from = site_of(c)->fence;
-    command.to = site_wanted_fence(c);
+    command.to = site_fence_wanted(
+        watch_settings(c->watch), &site_of(c)->sight, controller_now(c), site_starting_ms(c),
+        archive_max_behind_ms(archive_settings(c)) != 0 ? site_unsaved_ms(c) : 0);
     if (command.from == SITE_FENCE(STARTING) && command.to == SITE_FENCE(OPEN) &&
-        !site_of(c)->has_looked) {
+        !site_of(c)->sight.has_looked) {
         trace(TRACE_WARNING, "site", "%s, so writes go on without a look at the claims",
               site_starting_ms(c) == STARTING_MS ? "30 s have passed"
                                                  : "no worker reaches the store");
@@ -308,9 +280,9 @@ static void site_follow_fence(struct controller *c)
 {
     struct site_watch *w = site_of(c);
     w->fence = site_fence(watch_settings(c->watch));
-    w->fenced_ms = w->timely_ms = controller_now(c);
+    w->sight.fenced_ms = w->sight.timely_ms = controller_now(c);
     w->token = random_u64() | 1;
-    w->has_looked = false;
+    w->sight.has_looked = false;
     if (w->fence != SITE_FENCE(OPEN)) {
         bool is_planned = w->fence == SITE_FENCE(STARTING) || w->fence == SITE_FENCE(SWITCHING) ||
                           site_is_standby(watch_settings(c->watch));
@@ -321,8 +293,8 @@ static void site_follow_fence(struct controller *c)
 
 static uint64_t site_begin_duty(struct controller *c)
 {
-    *site_of(c) =
-        (struct site_watch){.began_ms = controller_now(c), .looked_ms = controller_now(c)};
+    *site_of(c) = (struct site_watch){
+        .sight = {.began_ms = controller_now(c), .looked_ms = controller_now(c)}};
     site_follow_fence(c);
     return controller_now(c);
 }
@@ -333,7 +305,7 @@ static void site_applied(struct controller *c, const struct db_changes *changes)
         return;
     }
     if (!site_has_claims(c) || site_is_new(watch_settings(c->watch))) {
-        site_of(c)->looked_ms = controller_now(c); /* no look is overdue */
+        site_of(c)->sight.looked_ms = controller_now(c); /* no look is overdue */
     }
     if (site_fence(watch_settings(c->watch)) != site_of(c)->fence) {
         site_follow_fence(c);

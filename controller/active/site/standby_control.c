@@ -167,10 +167,11 @@ static enum status site_control_takeover(struct site_request *r)
         return r->error.status;
     }
     if (!r->in->accept_loss) {
-        return error_set(&r->error, STATUS_INVALID,
-                         "a takeover stops the primary for good, and loses what it has not "
-                         "archived: confirm with --accept-loss. If the primary still works, "
-                         "weirctl site switch there loses nothing");
+        return error_set(
+            &r->error, STATUS_INVALID,
+            "a takeover stops the primary for good once that reaches the store, and "
+            "loses what it has not archived: confirm with --accept-loss. If the primary still works, "
+            "weirctl site switch there loses nothing");
     }
     r->start.then_takes_over = ends_drill;
     r->start.home = ends_drill ? r->site->home : NULL;

@@ -142,6 +142,21 @@ static uint64_t held_bytes(const struct controller *c, uint64_t stored)
     return total > stored + step || (is_whole && total + step < stored) ? total : stored;
 }
 
+/* A44. A silent standby may take over too, so it counts until its report is deleted. */
+static bool is_followed(const struct controller *c, const Weir__SiteServices *stored)
+{
+    AUTO(arena_release) struct arena arena = {0};
+    Weir__ArchiveStatus status = WEIR__ARCHIVE_STATUS__INIT;
+    standby_describe(c, &arena, &status);
+    bool is_known =
+        standby_survey(c, &(uint64_t){0}) != NULL && !status.reports_are_old && !arena.failed;
+    bool has_standby = !is_known && (stored->of_some & SERVICE_FOLLOWED) != 0;
+    for (size_t i = 0; i < status.n_reports; i++) {
+        has_standby |= status.reports[i]->role != SITE_ROLE(PRIMARY);
+    }
+    return has_standby && status.settings != NULL && status.settings->max_behind_ms == 0;
+}
+
 /* A service counts at once, and goes only when it is surely gone. */
 static void store_services(struct controller *c, const Weir__SiteServices *stored)
 {
@@ -150,7 +165,7 @@ static void store_services(struct controller *c, const Weir__SiteServices *store
     const Weir__SiteServices *old = stored != NULL ? stored : &none;
     Weir__SiteServices next = *site_services_now(c);
     if (!all_brokers_beat(c)) {
-        next.of_some |= old->of_some & ~(uint32_t)SERVICE_WORKERS;
+        next.of_some |= old->of_some & ~(uint32_t)(SERVICE_WORKERS | SERVICE_FOLLOWED);
         next.of_all = old->of_all;
     }
     for (size_t i = 0; i < WORKER_KINDS; i++) {
@@ -158,6 +173,7 @@ static void store_services(struct controller *c, const Weir__SiteServices *store
             next.of_some |= old->of_some & (uint32_t)workers[i].service;
         }
     }
+    next.of_some |= is_followed(c, old) ? (uint32_t)SERVICE_FOLLOWED : 0;
     next.bytes = old->bytes;
     if (controller_now(c) >= s->counted_ms + BYTES_EVERY_MS) {
         s->counted_ms = controller_now(c);

@@ -1,1 +1,1 @@
-weir_library(controller_core_site SOURCES site.c start.c LINK archive base proto_schema)
+weir_library(controller_core_site SOURCES fence.c site.c start.c LINK archive base proto_schema)

@@ -38,6 +38,23 @@ enum site_role site_role_after(const Weir__Site *site, enum site_event event);
  * belongs to the role. CHECKs that, and the invariants. */
 void site_store_role(Weir__Site *site, enum site_role role);
 
+/* ---- fence.c ---- */
+
+/* What an active controller knows. Times are in ms of one steady clock. */
+struct site_sight {
+    uint64_t began_ms;  /* when it became active */
+    uint64_t fenced_ms; /* when the fence last changed, or began_ms */
+    uint64_t
+        looked_ms; /* when the last look began that found no claim which replaces the cluster */
+    uint64_t timely_ms; /* when the cluster was last within its limit */
+    bool has_looked;    /* such a look has begun since fenced_ms */
+};
+
+/* A42, A44: the fence that a primary should have now. It waits `starting_ms` for the first look after
+ * a restart, and a restore would lose the last `unsaved_ms`. Updates `timely_ms`. */
+Weir__Site__Fence site_fence_wanted(const Weir__ClusterSettings *settings, struct site_sight *sight,
+                                    uint64_t now_ms, uint64_t starting_ms, uint64_t unsaved_ms);
+
 /* ---- start.c ---- */
 
 enum { SITE_GIVEN_UP_MAX = 16 };

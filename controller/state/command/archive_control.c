@@ -97,7 +97,7 @@ static bool settings_are_good(struct request *r, const Weir__ArchiveSettings *ne
         command_refuse(r->result, STATUS_INVALID, "the archive's lag must be between 1s and 1h");
     } else if (next->keep_ms < ARCHIVE_KEEP_MS_MIN || next->keep_ms > ARCHIVE_KEEP_MS_MAX) {
         command_refuse(r->result, STATUS_INVALID, "the archive's keep must be between 1s and 7d");
-    } else if (next->max_behind_ms != 0 &&
+    } else if (archive_max_behind_ms(next) != 0 &&
                next->max_behind_ms < max_u64(MAX_BEHIND_LAGS * next->lag_ms, MAX_BEHIND_MS_MIN)) {
         command_refuse(r->result, STATUS_INVALID,
                        "--max-behind must be at least %ds, and %d times the archive's lag",
@@ -222,7 +222,9 @@ static void set(struct request *r)
         command_has_reached(r->db, COMMAND_VERSION_9) ? ARCHIVE_KEEP_MS : ARCHIVE_KEEP_MS_OF_1_3;
     next.keep_ms = in->keep_ms != 0 ? in->keep_ms : old == &none ? keep_ms : old->keep_ms;
     if (in->max_behind_ms != 0) {
-        next.max_behind_ms = in->max_behind_ms == UINT64_MAX ? 0 : in->max_behind_ms;
+        uint64_t as_auto = command_has_reached(r->db, COMMAND_VERSION_9) ? ARCHIVE_MAX_BEHIND_AUTO
+                                                                         : ARCHIVE_MAX_BEHIND_OFF;
+        next.max_behind_ms = in->max_behind_ms == as_auto ? 0 : in->max_behind_ms;
     }
     bool differs = strcmp(next.target, old->target) != 0 || strcmp(next.bucket, old->bucket) != 0 ||
                    strcmp(next.prefix, old->prefix) != 0;
@@ -259,8 +261,12 @@ static void set(struct request *r)
         db_event(r->db, DB_TOPIC_SETTING, "", "archive: it has a new recovery key");
     }
     if (next.max_behind_ms != old->max_behind_ms) {
+        uint64_t limit_ms = archive_max_behind_ms(&next);
         db_event(r->db, DB_TOPIC_SETTING, "", "archive: max-behind %" PRIu64 " s%s",
-                 next.max_behind_ms / 1000, next.max_behind_ms == 0 ? ", which is off" : "");
+                 limit_ms / 1000,
+                 in->max_behind_ms == ARCHIVE_MAX_BEHIND_AUTO ? ", which is auto"
+                 : limit_ms == 0                              ? ", which is off"
+                                                              : "");
     }
 }
 

@@ -1,6 +1,7 @@
 # The site's real core with its mutants, under the real commands. Its symbols take the place of the library's.
 weir_program(weir_standby_sim
     SOURCES main.c machines.c work.c ${CMAKE_SOURCE_DIR}/tests/support/site_rig.c
+            ${CMAKE_SOURCE_DIR}/controller/core/site/fence.c
             ${CMAKE_SOURCE_DIR}/controller/core/site/site.c ${CMAKE_SOURCE_DIR}/controller/core/site/start.c
     LINK controller_state_command)
 target_compile_definitions(weir_standby_sim PRIVATE WEIR_MUTANTS)

@@ -229,7 +229,8 @@ static void register_broker(struct site *site, struct sim_broker *broker)
         *broker = (struct sim_broker){.origin = origin_of(site)};
     }
     if (site->has_restarted && broker->origin == origin_of(site)) {
-        site->has_restarted = site->active.has_looked = false;
+        site->has_restarted = site->active.sight.has_looked = false;
+        site->active.sight.fenced_ms = world.now_ms;
         site_rig_restart(&site->now.settings);
         seen[SEEN_RESTART_IN_DRILL] += site->is_drill;
     }

@@ -245,6 +245,7 @@ static const char *run_seed(uint64_t seed, bool has_trace)
 {
     world = (struct world){.now_ms = 1000000, .has_trace = has_trace};
     rng_init(&world.rng, seed);
+    world.max_behind_ms = seed % 2 == 0 ? 0 : 30000;
     found_sites();
     for (uint32_t step = 0; step < STEPS + SETTLE_STEPS && world.failure == NULL; step++) {
         run_step(step < STEPS);

@@ -59,8 +59,9 @@ struct site {
 
     /* The active controller's memory. */
     struct {
-        bool has_begun, has_looked;
-        uint64_t looked_ms, inherited_switch, stage_ms, fenced_ms;
+        bool has_begun;
+        struct site_sight sight;
+        uint64_t inherited_switch, stage_ms, fenced_ms;
         Weir__SiteHandover__Stage stage;
         bool has_final_state;
     } active;
@@ -103,6 +104,7 @@ enum situation { SITUATIONS(AS_ENUM) SITUATION_COUNT };
 extern struct world {
     struct rng rng;
     uint64_t now_ms, record_count;
+    uint64_t max_behind_ms; /* of every archive; 0: auto */
     bool has_trace;
     const char *failure; /* the first. It begins with the rule */
     struct site sites[SITES_MAX];

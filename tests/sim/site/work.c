@@ -3,6 +3,7 @@
 #include "base/minmax.h"
 #include "lib/archive/ready.h"
 #include "lib/archive/wire.h"
+#include "proto/schema/site_services.h"
 #include "tests/sim/site/sim.h"
 
 enum { STATE_MS = 2 * LAG_MS, PROOF_MS = 10 * LAG_MS, OFFER_MS = 3000, STARTING_MS = 30000 };
@@ -165,8 +166,8 @@ static bool look_at_claims(struct site *site)
         propose_claim(site, ACTION(REPLACE), lowest);
         return false;
     }
-    site->active.has_looked = true;
-    site->active.looked_ms = world.now_ms;
+    site->active.sight.has_looked = true;
+    site->active.sight.looked_ms = world.now_ms;
     write_own_claim(site);
     return true;
 }
@@ -174,13 +175,20 @@ static bool look_at_claims(struct site *site)
 static void tend_fence(struct site *site)
 {
     Weir__CmdSite command = WEIR__CMD_SITE__INIT;
-    bool is_late = world.now_ms > site->active.looked_ms + STARTING_MS;
+    Weir__ClusterSettings settings = *site->now.settings;
+    Weir__ArchiveSettings archive = *settings.archive;
+    Weir__Site followed = *settings.site;
+    followed.services = &(Weir__SiteServices){.of_some = SERVICE_FOLLOWED};
+    archive.lag_ms = LAG_MS;
+    archive.max_behind_ms = world.max_behind_ms;
+    settings.archive = &archive;
+    settings.site = &followed;
     command.action = ACTION(FENCE);
     command.from = site_fence(site->now.settings);
-    command.to = is_late                   ? SITE_FENCE(BEHIND)
-                 : site->active.has_looked ? SITE_FENCE(OPEN)
-                                           : command.from;
+    command.to = site_fence_wanted(&settings, &site->active.sight, world.now_ms, STARTING_MS, 0);
     if (command.to != command.from && command.from <= SITE_FENCE(BEHIND)) {
+        require(command.to != SITE_FENCE(OPEN) || site->active.sight.has_looked, site,
+                "A44: a primary with a standby takes writes again without a look");
         propose(site, &command);
     }
 }
@@ -388,7 +396,8 @@ void run_work(struct site *site)
     const Weir__SiteStart *next = settings->site->next;
     if (!site->active.has_begun) {
         site->active.has_begun = true;
-        site->active.looked_ms = world.now_ms;
+        site->active.sight =
+            (struct site_sight){world.now_ms, world.now_ms, world.now_ms, world.now_ms, false};
         site->active.inherited_switch =
             site_handover(settings) != NULL ? site_handover(settings)->id : 0;
     }
