@@ -1,5 +1,4 @@
-#include "broker/replica/prefetch.h"
-
+/* What the next step of a replica will touch. */
 #include "base/prefetch.h"
 #include "broker/replica/core.h"
 

@@ -310,6 +310,10 @@ uint64_t replica_readable_end(const struct replica *r, uint32_t epoch, uint64_t 
  * shard for open (R19): the newest one that is known as committed, else the first. 0: it has none. */
 uint64_t replica_kept_seal_end(const struct replica *r);
 
+/* Asks the processor for what the next step will touch. `depth`: how many pointers lie between the
+ * replica and that memory, 0 or 1. */
+void replica_prefetch(const struct replica *r, bool leads, unsigned depth);
+
 /* The part of struct replica_view that the shell needs after every step. */
 struct replica_outline {
     enum replica_role role;

@@ -8,7 +8,6 @@
 #include "base/shard_names.h"
 #include "base/trace.h"
 #include "broker/cluster/peers/internal.h"
-#include "broker/stream/shard/prefetch.h"
 #include "proto/net/flat.h"
 
 /* ---- sessions of leaders ---- */

@@ -382,6 +382,10 @@ struct log_read;
 uint64_t shard_log_bytes_between(const struct shard_log *log, uint64_t from, uint64_t to,
                                  const struct log_read *read);
 
+/* Asks the processor for what the next append will touch. `depth`: how many pointers lie between the log
+ * and that memory, 0 to 3. */
+void shard_log_prefetch(const struct shard_log *log, unsigned depth);
+
 /* A read from segments. The caller owns the struct and keeps it until `done` runs, from
  * store_poll() or store_close(), never from within store_read(). Zero it, then fill in the first
  * part. */

@@ -1,5 +1,4 @@
-#include "broker/storage/log/prefetch.h"
-
+/* What the next append to a log will touch. */
 #include "base/prefetch.h"
 #include "broker/storage/log/private.h"
 

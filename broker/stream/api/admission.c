@@ -5,7 +5,6 @@
 
 #include "base/minmax.h"
 #include "broker/stream/api/internal.h"
-#include "broker/stream/shard/prefetch.h"
 
 enum {
     CALM_BYTES = API_QUEUED_BYTES_MAX / 8, /* above this, senders are asked for less */

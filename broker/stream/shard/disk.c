@@ -2,7 +2,6 @@
  * core counts its own. */
 #include "base/trace.h"
 #include "broker/stream/shard/internal.h"
-#include "broker/stream/shard/prefetch.h"
 
 enum status syncs_reserve(struct shards *set, uint32_t more)
 {

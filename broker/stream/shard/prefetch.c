@@ -1,21 +1,18 @@
-#include "broker/stream/shard/prefetch.h"
-
+/* A shard's state lies in a dozen allocations. When a call spreads its records over hundreds of shards,
+ * each batch finds none of them in the processor's cache, and would wait for one after another. Here they
+ * are fetched side by side, also for several shards. */
 #include "base/prefetch.h"
-#include "broker/replica/prefetch.h"
-#include "broker/storage/log/prefetch.h"
 #include "broker/stream/shard/internal.h"
 #include "broker/stream/shard/producer_rows.h"
 
 enum { STEP_DEPTHS = 3, APPEND_DEPTHS = 4 };
 
-static void prefetch_own(const struct shard *shard, bool leads)
+static void prefetch_leader(const struct shard *shard)
 {
-    if (leads) {
-        __builtin_prefetch(shard->puts.next);
-        __builtin_prefetch(shard->puts.prev);
-        PREFETCH_MEMBERS(shard, peers[0], peers[1]);
-        PREFETCH_MEMBERS(shard, counters, counters);
-    }
+    __builtin_prefetch(shard->puts.next);
+    __builtin_prefetch(shard->puts.prev);
+    PREFETCH_MEMBERS(shard, peers[0], peers[1]);
+    PREFETCH_MEMBERS(shard, counters, counters);
 }
 
 /* Each depth reads only what the one before has asked for. */
@@ -35,8 +32,8 @@ static inline void prefetch_depth(const struct shard *shard, enum shard_use use,
     if (depth < STEP_DEPTHS) {
         replica_prefetch(shard->replica, leads, depth - 1);
     }
-    if (depth == 1) {
-        prefetch_own(shard, leads);
+    if (depth == 1 && leads) {
+        prefetch_leader(shard);
     }
     if (use == SHARD_STEPS) {
         return;

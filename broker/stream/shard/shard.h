@@ -266,6 +266,17 @@ uint32_t shards_count(const struct shards *set, uint32_t *out_leading);
 /* Records that were acknowledged here before the last of their replicas had them. */
 uint64_t shards_two_copies(const struct shards *set);
 
+/* These two ask the processor for the shards' state, and change nothing. */
+enum { SHARDS_PREFETCH_MAX = 8 }; /* more would push each other out of its cache */
+enum shard_use {
+    SHARD_STEPS,   /* an answer or a sync */
+    SHARD_APPENDS, /* a batch */
+};
+/* For at most SHARDS_PREFETCH_MAX shards, among which may be NULL. */
+void shards_prefetch(struct shard *const *shards, size_t count, enum shard_use use);
+/* At a leader, which also looks for the batch's token. `batch` may be any bytes. */
+void shard_prefetch_put(struct shard *shard, struct bytes batch);
+
 /* A new, empty replica with this disk generation (R14: the controllers said that it is fresh),
  * which has promised this epoch: there may have been a replica of the shard here before. EXISTS,
  * NO_MEMORY, BUSY, IO. */

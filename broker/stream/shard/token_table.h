@@ -68,7 +68,7 @@ struct token_batch token_table_find_with(const struct token_table *table,
                                          const struct token_table *older,
                                          const struct batch_header *h);
 
-/* For prefetch.h: what an addition will touch, and a search for `token` unless that is NULL. `depth` is 0,
+/* For prefetch.c: what an addition will touch, and a search for `token` unless that is NULL. `depth` is 0,
  * and then 1. */
 void token_table_prefetch(const struct token_table *table, const uint8_t *token, unsigned depth);
 
