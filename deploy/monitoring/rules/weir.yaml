@@ -259,7 +259,7 @@ groups:
           summary: 'a certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}'
           description: '{{ $labels.file }}: then nobody connects to it any more.'
       - alert: WeirIssuerEnds
-        # Way out: Renew or [replace](../operating/membership.md#rotating-certificates) the root CA in `ca-file`, also at workers and clients, or the intermediate CA in `cert-file` or `kinesis-cert-file`.
+        # Way out: [Renew](../operating/membership.md#rotating-certificates) or [replace](../operating/membership.md#replacing-the-ca) the root CA in `ca-file`, also at workers and clients, or the intermediate CA in `cert-file` or `kinesis-cert-file`.
         expr: 'weir_certificate_issuer_end_seconds - time() < 30 * 86400'
         for: 1h
         labels: {severity: warning}
