@@ -67,7 +67,7 @@ while read -r line <&3; do
 done 3<typed
 kill $!; wait"""
 KAFKA, DETAILS = "docs/using/kafka.md", "docs/using/record-details.md"
-WITH_KAFKA = KAFKA, DETAILS, "docs/reference/kafka.md"  # their clusters have Kafka's ports
+WITH_KAFKA = KAFKA, DETAILS  # their clusters have Kafka's ports
 QUERY = """cat >app.sql <<'END'
 CREATE INPUT trades ("ticker" VARCHAR(8), "price" DOUBLE) FROM STREAM 'trades' FORMAT JSON;
 CREATE REFERENCE TABLE companies ("ticker" VARCHAR(8), "name" VARCHAR(32)) FROM FILE 'companies.csv' FORMAT CSV;
@@ -203,13 +203,11 @@ OTHERS = {
     ("docs/operating/membership.md", "weirctl certificates"): "copies to other machines: tests/system/test_certificates.py",
     ("docs/operating/security.md", "weirctl certificate issue"): "needs the directory weir-cluster: tests/system/test_revocation.py",
     ("docs/operating/failures.md", "weirctl queue give-up"): "needs a damaged ledger: tests/system/test_queue_recovery.py",
-    ("docs/reference/delivery-targets.md", "weirctl delivery target create"): "needs a store: tests/system/test_store_credentials.py",
     ("docs/reference/delivery-targets.md", "[lake]"): "a worker's file: tests/system/test_store_credentials.py",
     ("docs/reference/delivery-targets.md", "proxy ="): "a worker's configuration: tests/system/test_proxy.py",
     ("docs/reference/delivery-targets.md", "delivery-1:"): "is output: tests/system/test_store_policies.py",
     ("docs/using/client.md", "cc first.c"): "tests/integration/library.py, with the installed library",
     ("docs/using/client.md", "#include"): "tests/integration/library.py, with the installed library",
-    ("docs/using/delivery.md", "weirctl rejected list"): "docs/using/rejected-records.md types both commands",
     ("docs/using/erasure.md", "mkdir"): "needs two weeks to pass: tests/system/test_erasure_guide.py",
     ("docs/using/erasure.md", "echo"): "needs two weeks to pass: tests/system/test_erasure_guide.py",
     ("docs/using/erasure.md", "grep"): "needs two weeks to pass: tests/system/test_erasure_guide.py",
