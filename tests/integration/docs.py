@@ -13,6 +13,8 @@ from cluster import TREE, arguments_of, expect, run_all
 
 DOCUMENTS = ["README.md", "CHANGELOG.md"] + sorted(page for page in glob.glob("docs/**/*.md", root_dir=TREE, recursive=True)
                                    if "/decisions/" not in page)
+TYPES = {"a time such as 500ms, 10s, 5m, 24h or 7d": "duration", "a size such as 4096 or 64MiB": "size", "a number below 2^32": "number",
+         "a port from 0 to 65535": "port", "true or false": "boolean"}
 
 
 def read(path):
@@ -25,14 +27,14 @@ def keys_of(program):
     text = subprocess.run([program, "--help"], check=True, capture_output=True, text=True).stdout
     found = re.findall(r"^  --([a-z][a-z0-9-]+) +(.*)\n +(.*); (?:default: )?(.*)$", text, re.M)
     marks = {"required": "**required**", "none": "none"}
-    return {key: (marks.get(default, f"`{default}`"), kind, what[0].upper() + what[1:]) for key, what, kind, default in found}
+    return {key: (marks.get(default, f"`{default}`"), TYPES.get(kind, kind), what[0].upper() + what[1:]) for key, what, kind, default in found}
 
 
 def configuration(bin_dir):
     text = read("docs/reference/configuration.md")
     count = 0
     for program in ("weir-broker", "weir-controller", "weir-delivery", "weir-analyst", "weir-archivist", "weir-console"):
-        part = text.split(f"\n## {program}\n")[1].split("\n## ")[0]
+        part = "".join(text.split(f"\n## {heading}\n")[1].split("\n## ")[0] for heading in ("All programs", program))
         documented = {key: tuple(cells) for key, *cells in re.findall(r"^\| `([a-z][a-z0-9-]+)` \| (.*?) \| (.*?) \| (.*) \|$", part, re.M)}
         known = keys_of(os.path.join(bin_dir, program))
         expect(known, f"{program} lists no keys")
