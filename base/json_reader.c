@@ -197,6 +197,13 @@ static bool read_plain_string(struct json_reader *json, struct bytes *out)
     return true;
 }
 
+/* Checks all but the escapes. */
+static bool read_checked_raw(struct json_reader *json, struct bytes *out, bool *out_escaped)
+{
+    return json_read_raw(json, out, out_escaped) == STATUS_OK && !json_has_controls(*out) &&
+           utf8_is_valid(*out);
+}
+
 enum status json_read_string(struct json_reader *json, struct bytes *out)
 {
     if (is_at(json, '"') && read_plain_string(json, out)) {
@@ -204,11 +211,7 @@ enum status json_read_string(struct json_reader *json, struct bytes *out)
     }
     struct bytes raw = {0};
     bool escaped = false;
-    enum status status = json_read_raw(json, &raw, &escaped);
-    if (status != STATUS_OK) {
-        return status;
-    }
-    if (json_has_controls(raw) || !utf8_is_valid(raw)) {
+    if (!read_checked_raw(json, &raw, &escaped)) {
         return STATUS_INVALID;
     }
     if (!escaped) {
@@ -216,6 +219,25 @@ enum status json_read_string(struct json_reader *json, struct bytes *out)
         return STATUS_OK;
     }
     return json_unescape(json, raw, out);
+}
+
+/* It copies nothing, so a reader that only passes over values needs no arena. */
+static enum status skip_string(struct json_reader *json)
+{
+    struct bytes raw = {0};
+    bool escaped = false;
+    if (json_peek(json) != '"' ||
+        !(read_plain_string(json, &raw) || read_checked_raw(json, &raw, &escaped))) {
+        return STATUS_INVALID;
+    }
+    const uint8_t *at = raw.data, *end = raw.data + raw.size;
+    while (escaped && (at = memchr(at, '\\', (size_t)(end - at))) != NULL) {
+        uint32_t character;
+        if (++at == end || !read_escape(&at, end, &character)) {
+            return STATUS_INVALID;
+        }
+    }
+    return STATUS_OK;
 }
 
 /* ---- numbers ---- */
@@ -317,8 +339,7 @@ static enum status skip_scalar(struct json_reader *json)
 {
     uint8_t first = json_peek(json);
     if (first == '"') {
-        struct bytes ignored = {0};
-        return json_read_string(json, &ignored);
+        return skip_string(json);
     }
     if (first == '-' || (first >= '0' && first <= '9')) {
         struct json_decimal ignored;
@@ -344,13 +365,17 @@ enum status json_read_name(struct json_reader *json, struct bytes *out)
     return status;
 }
 
+static enum status skip_name(struct json_reader *json)
+{
+    return skip_string(json) == STATUS_OK && json_take(json, ':') ? STATUS_OK : STATUS_INVALID;
+}
+
 /* The value at `at`, whatever it is. A loop, not a recursion: a stranger decides how deep it is.
  * `maps` has a bit for each open container, set for a map. */
 enum status json_skip(struct json_reader *json)
 {
     uint64_t maps = 0;
     unsigned open = 0;
-    struct bytes name = {0};
     for (;;) {
         uint8_t first = json_peek(json);
         bool empty = false;
@@ -366,7 +391,7 @@ enum status json_skip(struct json_reader *json)
         if (first != '{' && first != '[') {
             status = skip_scalar(json);
         } else if (!empty) {
-            status = first == '{' ? json_read_name(json, &name) : STATUS_OK;
+            status = first == '{' ? skip_name(json) : STATUS_OK;
         }
         if (status != STATUS_OK) {
             return status;
@@ -381,9 +406,7 @@ enum status json_skip(struct json_reader *json)
         if (!open) {
             return STATUS_OK;
         }
-        status = !json_take(json, ',') ? STATUS_INVALID
-                 : maps & 1            ? json_read_name(json, &name)
-                                       : STATUS_OK;
+        status = !json_take(json, ',') ? STATUS_INVALID : maps & 1 ? skip_name(json) : STATUS_OK;
         if (status != STATUS_OK) {
             return status;
         }

@@ -34,7 +34,10 @@ void filter_free(struct filter *filter); /* NULL is fine */
 /* For many filters use index.h. NO_MEMORY. */
 NODISCARD enum status filter_test(const struct filter *filter, const struct filter_message *message,
                                   bool *out_matches);
-/* The same for an event loop. BUSY: a long list meets a long array, which may take seconds. */
+/* The same for a filter on the body, which is not NULL. INVALID: the body is no JSON object. */
+NODISCARD enum status filter_test_object(const struct filter *filter, struct bytes body,
+                                         bool *out_matches);
+/* As filter_test(), for an event loop. BUSY: a long list meets a long array, which may take seconds. */
 NODISCARD enum status filter_test_quickly(const struct filter *filter,
                                           const struct filter_message *message, bool *out_matches);
 

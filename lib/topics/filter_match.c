@@ -431,6 +431,27 @@ enum status filter_test(const struct filter *filter, const struct filter_message
     return test(filter, message, false, out_matches);
 }
 
+static bool has_clause(const void *context, uint64_t key)
+{
+    const struct filter *filter = context;
+    for (size_t i = 0; i < filter->clause_count; i++) {
+        if (filter->clauses[i].key == key) {
+            return true;
+        }
+    }
+    return false;
+}
+
+enum status filter_test_object(const struct filter *filter, struct bytes body, bool *out_matches)
+{
+    struct filter_fields fields = {.is_wanted = has_clause, .context = filter};
+    enum status status = filter_fields_read(&fields, &(struct filter_message){.body = body}, true);
+    *out_matches = status == STATUS_OK && filter_holds(filter, &fields);
+    status = status == STATUS_OK && !fields.has_body ? STATUS_INVALID : status;
+    filter_fields_release(&fields);
+    return status;
+}
+
 enum status filter_test_quickly(const struct filter *filter, const struct filter_message *message,
                                 bool *out_matches)
 {

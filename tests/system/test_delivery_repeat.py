@@ -119,9 +119,9 @@ def test_wrong_periods_are_refused(cluster, tmp_path):
 def test_a_filter_judges_each_row_and_rejects_what_it_cannot_read(cluster, tmp_path):
     d = Delivery(cluster, tmp_path, "--prefix", "raw/", "--filter", '{"odd": [true]}', shards=1)
     d.put(range(10))
-    cluster.run("weir", "put", d.name, stdin="not JSON\n")
-    wait_for("the counts", 60, lambda: [d.counts().get(name) for name in ("delivered", "filtered", "rejected")] == [5, 5, 1])
-    assert d.ids("raw") == [1, 3, 5, 7, 9]
+    cluster.run("weir", "put", d.name, stdin="not JSON\n" + lines([{"id": 11, "odd": True, "n\u00e4me": 'a "quote"\n'}]))
+    wait_for("the counts", 60, lambda: [d.counts().get(name) for name in ("delivered", "filtered", "rejected")] == [6, 5, 1])
+    assert d.ids("raw") == [1, 3, 5, 7, 9, 11]
     assert "except for 1 rejected" in d.refusal("repeat", "--from", "1h", "--until", now(), "--prefix", "again/") and d.repeats()
 
 

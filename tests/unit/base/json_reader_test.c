@@ -162,6 +162,21 @@ TEST(only_a_whole_value_is_skipped)
                      " {\"a\": [1, -2.5e3, {}, [null, false]], \"b\\n\": {\"c\": \"d\"}}");
 }
 
+static bool skip_without_arena(struct json_reader *json)
+{
+    json->arena = NULL;
+    return skip_value(json);
+}
+
+TEST(escapes_are_checked_but_not_copied_when_a_value_is_skipped)
+{
+    assert_needs_all(skip_without_arena, "{\"\\u00e4\": [\"\\\"\\\\\", \"\\ud83d\\ude00 \\n\"]}");
+    const char *wrong[] = {"\"\\x\"", "\"\\n\\u12\"", "\"\\ud83d\"", "{\"\\q\": 1}", "\"\\n\xff\""};
+    for (size_t i = 0; i < sizeof(wrong) / sizeof(*wrong); i++) {
+        assert_false(read_prefix(skip_without_arena, wrong[i], strlen(wrong[i])));
+    }
+}
+
 TEST(a_reader_without_a_buffer_is_empty)
 {
     reader *const readers[] = {peek,        take_comma, take_zero,   take_null, read_raw,
