@@ -4,6 +4,7 @@ import contextlib
 import http.client
 import json
 import os
+import re
 import subprocess
 import urllib.parse
 from pathlib import Path
@@ -194,6 +195,25 @@ def test_long_lists_and_calls_at_once(start):
         assert [status for status, _ in pool.map(post, [dev.url] * 3)] == [200] * 3
     assert not dev.sqs.list_queues().get("QueueUrls") and not dev.sns.list_topics()["Topics"]
     assert [user["UserName"] for user in dev.iam.list_users()["Users"]] == ["dev"]
+
+
+def is_controller_of(dev, cmdline):
+    with contextlib.suppress(OSError):
+        return b"weir-controller" in cmdline.read_bytes() and cmdline.with_name("cwd").resolve() == dev.dir.resolve()
+
+
+def test_the_deletions_share_the_writes_of_the_controller(start):
+    dev = start()
+    [io] = [path.with_name("io") for path in Path("/proc").glob("[0-9]*/cmdline") if is_controller_of(dev, path)]
+
+    def writes(delete):
+        urls = [dev.sqs.create_queue(QueueName=f"q{n}")["QueueUrl"] for n in range(48)]
+        before = int(re.search(r"syscw: (\d+)", io.read_text())[1])
+        delete(urls)
+        return int(re.search(r"syscw: (\d+)", io.read_text())[1]) - before
+
+    together, apart = writes(lambda _: dev.run("weir", "dev", "reset")), writes(lambda urls: [dev.sqs.delete_queue(QueueUrl=url) for url in urls])
+    assert together < 0.6 * apart
 
 
 def test_topic_commands_find_the_broker_with_the_aws_apis(start):

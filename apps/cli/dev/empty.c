@@ -1,6 +1,8 @@
 /* Deletes everything that clients have created, through the calls that they could use themselves. So
  * the servers keep running, and open clients stay connected. */
 #include <netdb.h>
+#include <pthread.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 
 #include <weir/weir.h>
@@ -16,7 +18,7 @@
 #include "lib/delivery/spec/target.h"
 #include "proto/schema/team.pb-c.h"
 
-enum { PAUSE_MS_MAX = 100, RESPONSE_BYTES = 64 * 1024 };
+enum { PAUSE_MS_MAX = 100, RESPONSE_BYTES = 64 * 1024, DELETIONS_AT_ONCE = 16 };
 
 void sweep_note(struct sweep *s, const char *kind, const char *name, const char *failure)
 {
@@ -38,6 +40,54 @@ static bool is_listed(struct sweep *s, const char *kind, enum weir_status status
         note(s, "listing", kind, status);
     }
     return status == WEIR_OK;
+}
+
+/* The entries of a list, which several threads delete, so that the servers' syncs are shared. */
+struct deletions {
+    void (*delete_one)(struct sweep *s, const void *list, size_t i);
+    const void *list;
+    size_t count;
+    atomic_size_t next;
+};
+
+struct deleter {
+    struct deletions *all;
+    struct sweep sweep;
+    pthread_t thread;
+};
+
+static void *delete_some(void *argument)
+{
+    struct deleter *d = argument;
+    for (size_t i; (i = atomic_fetch_add(&d->all->next, 1)) < d->all->count;) {
+        d->all->delete_one(&d->sweep, d->all->list, i);
+    }
+    return NULL;
+}
+
+/* The first deleter is this thread. */
+static void delete_all(struct sweep *s, struct deletions *all)
+{
+    struct deleter deleters[DELETIONS_AT_ONCE];
+    size_t count = 0;
+    for (; count < DELETIONS_AT_ONCE && count < all->count; count++) {
+        struct deleter *d = &deleters[count];
+        *d = (struct deleter){.all = all, .sweep = {.dev = s->dev, .client = s->client}};
+        if (count > 0 && pthread_create(&d->thread, NULL, delete_some, d) != 0) {
+            break;
+        }
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (i == 0) {
+            (void)delete_some(&deleters[i]);
+        } else {
+            (void)pthread_join(deleters[i].thread, NULL);
+        }
+        if (deleters[i].sweep.found > 0) {
+            s->found += deleters[i].sweep.found;
+            memcpy(s->last, deleters[i].sweep.last, sizeof(s->last));
+        }
+    }
 }
 
 static bool is_default_target(const struct weir_definition *definition)
@@ -94,65 +144,64 @@ static void unprotect_topic(const struct sweep *s, const char *name)
     }
 }
 
+static void sweep_topic(struct sweep *s, const void *list, size_t i)
+{
+    const char *name = ((const struct weir_topics *)list)->topics[i].name;
+    enum weir_status status = delete_topic(s, name);
+    note(s, "topic", name, status);
+    if (status != WEIR_OK) {
+        unprotect_topic(s, name);
+    }
+}
+
 static void sweep_topics(struct sweep *s)
 {
     struct weir_topics *list = NULL;
     const struct weir_topic_request call = {.action = WEIR_TOPIC_LIST};
-    if (!is_listed(s, "topics", weir_topic_admin(s->client, &call, 0, &list, &s->error))) {
-        return;
+    if (is_listed(s, "topics", weir_topic_admin(s->client, &call, 0, &list, &s->error))) {
+        delete_all(
+            s, &(struct deletions){.delete_one = sweep_topic, .list = list, .count = list->count});
+        weir_topics_free(list);
     }
-    for (size_t i = 0; i < list->count; i++) {
-        const char *name = list->topics[i].name;
-        enum weir_status status = delete_topic(s, name);
-        note(s, "topic", name, status);
-        if (status != WEIR_OK) {
-            unprotect_topic(s, name);
-        }
-    }
-    weir_topics_free(list);
+}
+
+static void sweep_queue(struct sweep *s, const void *list, size_t i)
+{
+    const struct weir_queue_request call = {
+        .action = WEIR_QUEUE_DELETE, .name = ((const struct weir_queues *)list)->queues[i].name};
+    note(s, "queue", call.name, weir_queue_admin(s->client, &call, 0, NULL, &s->error));
 }
 
 static void sweep_queues(struct sweep *s)
 {
     struct weir_queues *list = NULL;
-    struct weir_queue_request call = {.action = WEIR_QUEUE_LIST};
-    if (!is_listed(s, "queues", weir_queue_admin(s->client, &call, 0, &list, &s->error))) {
-        return;
+    const struct weir_queue_request call = {.action = WEIR_QUEUE_LIST};
+    if (is_listed(s, "queues", weir_queue_admin(s->client, &call, 0, &list, &s->error))) {
+        delete_all(
+            s, &(struct deletions){.delete_one = sweep_queue, .list = list, .count = list->count});
+        weir_queues_free(list);
     }
-    for (size_t i = 0; i < list->count; i++) {
-        call =
-            (struct weir_queue_request){.action = WEIR_QUEUE_DELETE, .name = list->queues[i].name};
-        note(s, "queue", call.name, weir_queue_admin(s->client, &call, 0, NULL, &s->error));
-    }
-    weir_queues_free(list);
 }
 
-static int by_id(const void *a, const void *b)
+static void sweep_stream(struct sweep *s, const void *list, size_t i)
 {
-    uint32_t first = ((const struct weir_stream *)a)->id,
-             second = ((const struct weir_stream *)b)->id;
-    return (first > second) - (first < second);
+    const struct weir_stream *stream = &((const struct weir_stream_list *)list)->streams[i];
+    if (stream->state == WEIR_STREAM_DELETING) {
+        sweep_note(s, "stream", stream->name, "the brokers have not dropped it");
+    } else {
+        note(s, "stream", stream->name,
+             weir_stream_delete(s->client, stream->name, false, 0, &s->error));
+    }
 }
 
 static void sweep_streams(struct sweep *s)
 {
     struct weir_stream_list *list = NULL;
-    if (!is_listed(s, "streams", weir_stream_list(s->client, 0, &list, &s->error))) {
-        return;
+    if (is_listed(s, "streams", weir_stream_list(s->client, 0, &list, &s->error))) {
+        delete_all(
+            s, &(struct deletions){.delete_one = sweep_stream, .list = list, .count = list->count});
+        weir_stream_list_free(list);
     }
-    /* Brokers are told at once only of shards above those that they are dropping. */
-    if (list->count > 1) {
-        qsort(list->streams, list->count, sizeof(*list->streams), by_id);
-    }
-    for (size_t i = 0; i < list->count; i++) {
-        const char *name = list->streams[i].name;
-        if (list->streams[i].state == WEIR_STREAM_DELETING) {
-            sweep_note(s, "stream", name, "the brokers have not dropped it");
-        } else {
-            note(s, "stream", name, weir_stream_delete(s->client, name, false, 0, &s->error));
-        }
-    }
-    weir_stream_list_free(list);
 }
 
 static void sweep_applications(struct sweep *s)

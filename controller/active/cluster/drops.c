@@ -18,13 +18,14 @@ static bool send_drops(struct controller *c, struct client *client, uint32_t ind
 {
     uint32_t disk_gen = named_disk(c, client, client->disks.gen[index]);
     uint64_t shards[FRAME_SHARDS_MAX];
+    /* Once it has confirmed the last that it was sent, older streams need not wait for a tick. */
+    uint64_t last = client->dropped_up_to[index];
+    if (last != 0 && db_drops_get(c->db, client->broker, disk_gen, last - 1, shards, 1) == 0) {
+        client->dropped_up_to[index] = 0;
+    }
     size_t count = db_drops_get(c->db, client->broker, disk_gen, client->dropped_up_to[index],
                                 shards, FRAME_SHARDS_MAX);
     if (count == 0) {
-        if (client->dropped_up_to[index] != 0 &&
-            db_drops_get(c->db, client->broker, disk_gen, 0, shards, 1) == 0) {
-            client->dropped_up_to[index] = 0; /* so that an older stream need not wait for a tick */
-        }
         return client->dropped_up_to[index] != 0;
     }
     Weir__DropShards message = WEIR__DROP_SHARDS__INIT;

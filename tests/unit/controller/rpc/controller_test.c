@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/minmax.h"
 #include "controller/context/context.h"
 #include "controller/context/engine.h"
 #include "proto/schema/control.pb-c.h"
@@ -315,6 +316,31 @@ TEST_IN(rig_setup, rig_teardown, a_deleted_stream_goes_once_its_replicas_are_dro
     assert_true(rig->broker[3].drops >= 2);
     assert_int_equal(create(rig, "s", 1, 0), STATUS_OK);
     expect(rig, "s:ACTIVE 0@1>1;");
+}
+
+TEST_IN(rig_setup, rig_teardown, an_older_stream_is_dropped_as_soon_as_the_newer_one_is)
+{
+    struct rig *rig = *state;
+    struct rig_broker *slow = &rig->broker[3];
+    rig_three_up(rig);
+    assert_int_equal(create(rig, "old", 1, 0), STATUS_OK);
+    assert_int_equal(create(rig, "new", 1, 0), STATUS_OK);
+    Weir__MetadataUpdate *u = rig_metadata(rig, false);
+    uint64_t shard = db_shard_id((uint32_t)max_u64(u->streams[0]->id, u->streams[1]->id), 0);
+    weir__metadata_update__free_unpacked(u, NULL);
+    slow->keep_drops = true;
+    assert_int_equal(delete (rig, "new"), STATUS_OK);
+    assert_int_equal(delete (rig, "old"), STATUS_OK);
+    rig_run_ms(rig, 20);
+    unsigned asked = slow->drops;
+    Weir__ShardsDropped dropped = WEIR__SHARDS_DROPPED__INIT;
+    dropped.shards = &shard;
+    dropped.n_shards = 1;
+    assert_int_equal(session_send(slow->session, RPC_SHARDS_DROPPED,
+                                  (struct session_payload){.body = &dropped.base}),
+                     STATUS_OK);
+    rig_run_ms(rig, 200); /* of the simulated clock, and less than the wait for a resend */
+    assert_true(slow->drops > asked);
 }
 
 static enum status consent(struct rig *rig)
