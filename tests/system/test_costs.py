@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from harness import wait_for
+from harness import unique, wait_for
 from harness.sql import rows_of
 
 pytestmark = pytest.mark.cluster(controllers=1, deliveries=1, analysts=1)
@@ -44,12 +44,12 @@ def jq_processes(cluster):
 def test_a_default_gives_the_keys_of_jq(cluster, tmp_path):
     cluster.create("untidy", 1)
     cluster.run("weir", "put", "untidy", stdin="\n".join(RECORDS) + "\n")
-    by_jq = deliver(cluster, tmp_path, "slow", "untidy", KEY + " | .", len(RECORDS))
+    by_jq = deliver(cluster, tmp_path, "slow", "untidy", ". | " + KEY, len(RECORDS))
     assert deliver(cluster, tmp_path, "fast", "untidy", KEY, len(RECORDS)) == by_jq
     assert {"a", "7", "1.5", "1000", "true", "none", "2", "3", "guest", None} <= {key for _, key in by_jq}
 
 
-def test_jq_gets_no_record_for_a_default_and_answers_in_batches(cluster, tmp_path):
+def test_jq_does_not_start_for_a_default_and_gets_only_members_in_batches(cluster, tmp_path):
     count = 5000
     cluster.create("many", 1)
     cluster.run("weir", "put", "many", stdin="".join(json.dumps({"u": {"id": n % 3}, "text": "x" * 200}) + "\n" for n in range(count)))
@@ -59,8 +59,17 @@ def test_jq_gets_no_record_for_a_default_and_answers_in_batches(cluster, tmp_pat
         deliver(cluster, tmp_path, name, "many", key, count)
         return [figures for pid, figures in jq_processes(cluster).items() if pid not in before]
 
-    assert sum(figures["rchar"] for figures in added("default", KEY)) < count * 20
-    assert 0 < sum(figures["syscw"] for figures in added("program", ".u.id + 1")) < count / 20
+    assert added("default", KEY) == []
+    [program] = added("program", ".u.id + 1")
+    assert program["syscw"] < count / 20 and program["syscr"] < count / 20 and program["rchar"] < count * 100
+
+
+@pytest.mark.parametrize("key", [".u.id | tostring", 'if .u | type == "object" then "a\\(.u.id)" else .g[1] end', "{u} | tojson | length", ".n + 1"])
+def test_jq_gives_the_same_keys_for_the_members_as_for_the_record(cluster, tmp_path, key):
+    cluster.create(stream := unique("untidy"), 1)
+    cluster.run("weir", "put", stream, stdin="\n".join(RECORDS) + "\n")
+    whole = deliver(cluster, tmp_path, unique("whole"), stream, f". | {key}", len(RECORDS))
+    assert deliver(cluster, tmp_path, unique("part"), stream, key, len(RECORDS)) == whole
 
 
 def questions(cluster):

@@ -18,6 +18,7 @@
 #include "base/crc32c.h"
 #include "base/minmax.h"
 #include "lib/delivery/spec/alternatives.h"
+#include "lib/delivery/spec/jq_syntax.h"
 #include "lib/process/memory.h"
 
 enum { LOOK_MS = 100, SMALL_MEMORY = 64 << 20, LARGE_PROCESSES_MAX = 2, REQUEST_BYTES = 1 << 20 };
@@ -36,7 +37,8 @@ static void init_turnstiles(void)
 struct evaluator {
     struct buf program;
     size_t expressions;
-    struct arena texts;             /* of the shortcuts */
+    struct arena texts; /* of the shortcuts and the members */
+    struct jq_members members;
     struct alternatives *shortcuts; /* of each expression; NULL: one of them has none */
     pid_t pid;                      /* 0: there is no process */
     int socket;
@@ -95,6 +97,30 @@ static bool find_shortcuts(struct evaluator *e, const struct spec *spec)
     }
     e->shortcuts = has_all ? all : NULL;
     return !e->texts.failed;
+}
+
+/* False: out of memory. */
+static bool add_members(struct evaluator *e, const char *program)
+{
+    struct bytes text = arena_copy(&e->texts, bytes_of(program, strlen(program) + 1));
+    if (text.data != NULL) {
+        jq_syntax_find_members((const char *)text.data, &e->members);
+    }
+    return text.data != NULL;
+}
+
+/* The same. Behind a query, the keys see only its result. */
+static bool find_members(struct evaluator *e, const struct spec *spec)
+{
+    if (spec->query[0] != '\0') {
+        return add_members(e, spec->query);
+    }
+    for (size_t i = 0; i < spec->key_count; i++) {
+        if (spec->keys[i].is_expression && !add_members(e, spec->keys[i].path)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 /* ---- the process ---- */
@@ -242,11 +268,14 @@ static enum status start(struct evaluator *e, bool is_large, struct error *error
 enum status evaluator_new(const struct spec *spec, struct evaluator **out, struct error *error)
 {
     struct evaluator *e = calloc(1, sizeof(*e));
-    enum status status = e == NULL || !find_shortcuts(e, spec)
+    enum status status = e == NULL || !find_shortcuts(e, spec) || !find_members(e, spec)
                              ? STATUS_NO_MEMORY
                              : write_program(spec, &e->program, &e->expressions);
-    status =
-        status == STATUS_OK ? start(e, false, error) : error_set(error, status, "out of memory");
+    if (status != STATUS_OK) {
+        status = error_set(error, status, "out of memory");
+    } else if (e->shortcuts == NULL) { /* else it may never be needed, and jq 1.6 compiles slowly */
+        status = start(e, false, error);
+    }
     if (status == STATUS_OK) {
         *out = e;
     } else {
@@ -287,9 +316,10 @@ static bool receive_one(struct evaluator *e, struct arena *arena, struct evaluat
     return true;
 }
 
-static enum status write_request(const struct evaluator_input *records, size_t count,
-                                 struct buf *out)
+static enum status write_request(const struct evaluator *e, const struct evaluator_input *records,
+                                 size_t count, struct buf *out)
 {
+    AUTO(arena_release) struct arena arena = {0};
     uint8_t number[4];
     put_u32(number, (uint32_t)count);
     enum status status = buf_append(out, number, sizeof(number));
@@ -297,7 +327,9 @@ static enum status write_request(const struct evaluator_input *records, size_t c
         uint8_t arrival[8];
         put_u64(arrival, records[i].arrival_ms);
         status = talk_add(out, bytes_of(arrival, sizeof(arrival)));
-        status = status == STATUS_OK ? talk_add(out, records[i].data) : status;
+        status = status == STATUS_OK
+                     ? talk_add(out, jq_members_keep(&e->members, records[i].data, &arena))
+                     : status;
     }
     return status;
 }
@@ -307,7 +339,7 @@ static enum status ask(struct evaluator *e, const struct evaluator_input *record
                        struct arena *arena, struct evaluated *out, size_t *out_done)
 {
     AUTO(buf_release) struct buf request = {0};
-    enum status status = write_request(records, count, &request);
+    enum status status = write_request(e, records, count, &request);
     *out_done = 0;
     if (status == STATUS_OK && send_all(e, buf_bytes(&request))) {
         while (*out_done < count && receive_one(e, arena, &out[*out_done])) {

@@ -4,7 +4,8 @@
  *
  * Each shard has a process, so they get only 64 MiB, and those of one delivery take turns on the
  * cores. A record that needs more is tried again with the whole limit, two at a time in a worker.
- * Records for which lib/delivery/spec/alternatives.h knows all keys are not sent to it. */
+ * Records for which lib/delivery/spec/alternatives.h knows all keys are not sent to it, and of the
+ * others it gets only the members that its program can see. */
 #pragma once
 
 #include <stdatomic.h>

@@ -1,5 +1,6 @@
 /* The process that evaluates. What a user wrote may break it: then it ends, and nothing else does. */
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -26,16 +27,7 @@ enum status talk_add(struct buf *to, struct bytes text)
 
 static bool read_all(void *to, size_t size)
 {
-    uint8_t *at = to;
-    while (size > 0) {
-        ssize_t got = read(STDIN_FILENO, at, size);
-        if (got <= 0) {
-            return false;
-        }
-        at += got;
-        size -= (size_t)got;
-    }
-    return true;
+    return fread(to, 1, size, stdin) == size; /* buffered: a record is four small pieces */
 }
 
 static bool write_all(const uint8_t *from, size_t size)

@@ -39,6 +39,7 @@ struct parser {
     unsigned arguments;    /* of that call */
     unsigned depth;
     bool is_too_deep, has_variables;
+    struct jq_members *members; /* NULL: what is being parsed does not get the program's input */
 };
 
 /* ---- tokens ---- */
@@ -78,14 +79,6 @@ static bool take(struct parser *p, const char *tokens)
         }
     }
     return false;
-}
-
-/* A keyword after which there may be variables. */
-static bool take_binding(struct parser *p, const char *keyword)
-{
-    bool is_there = take(p, keyword);
-    p->has_variables |= is_there;
-    return is_there;
 }
 
 static bool take_name(struct parser *p)
@@ -137,6 +130,46 @@ static bool is_defined(const char *text, const char *name)
     return false;
 }
 
+/* ---- what the program sees of its input ---- */
+
+static void see_all(const struct parser *p)
+{
+    if (p->members != NULL) {
+        p->members->is_all = true;
+    }
+}
+
+/* The one whose name begins at `name`. */
+static void see_member(const struct parser *p, const char *name)
+{
+    if (p->members == NULL || jq_members_have(p->members, bytes_of(name, name_length(name)))) {
+        return;
+    }
+    if (p->members->count == JQ_MEMBERS_MAX) {
+        see_all(p);
+    } else {
+        p->members->names[p->members->count++] = bytes_of(name, name_length(name));
+    }
+}
+
+/* take(), for tokens that may pass on the whole input, or let what follows a pipe see it. */
+static bool take_seeing_all(struct parser *p, const char *tokens)
+{
+    bool is_there = take(p, tokens);
+    if (is_there) {
+        see_all(p);
+    }
+    return is_there;
+}
+
+/* A keyword after which there may be variables. */
+static bool take_binding(struct parser *p, const char *keyword)
+{
+    bool is_there = take_seeing_all(p, keyword);
+    p->has_variables |= is_there;
+    return is_there;
+}
+
 /* ---- grammar: each function returns false at an error ---- */
 
 /* NOLINTBEGIN(misc-no-recursion): at most DEPTH_MAX deep */
@@ -167,6 +200,7 @@ static bool parse_string(struct parser *p)
 
 static bool parse_format(struct parser *p)
 {
+    see_all(p);
     return take_name(p) && (!take(p, "\"") || parse_string(p));
 }
 
@@ -174,10 +208,16 @@ static bool parse_object(struct parser *p)
 {
     while (!take(p, "}")) {
         (void)take(p, "$");
+        const char *name = is_letter(peek(p)) ? p->at : NULL;
         bool has_key = take(p, "\"")  ? parse_string(p)
                        : take(p, "(") ? parse_until(p, ")")
                        : take(p, "@") ? parse_format(p)
                                       : take_name(p);
+        if (peek(p) != ':' && name != NULL) {
+            see_member(p, name);
+        } else if (peek(p) != ':') {
+            see_all(p);
+        }
         if (!has_key || (take(p, ":") && !parse_expression(p, false)) ||
             (!take(p, ",") && peek(p) != '}')) {
             return false;
@@ -207,6 +247,9 @@ static bool parse_call(struct parser *p)
         (take(p, "(") && (arguments = parse_arguments(p)) == 0)) {
         return false;
     }
+    if (!take(&(struct parser){.at = ahead.at}, "true false null now empty")) {
+        see_all(p);
+    }
     if (!is_builtin(ahead.at, arguments) && !is_defined(p->text, ahead.at)) {
         p->undefined = ahead.at;
         p->arguments = arguments;
@@ -221,7 +264,7 @@ static bool parse_if(struct parser *p)
             return false;
         }
     } while (take(p, "elif"));
-    return take(p, "else") ? parse_until(p, "end") : take(p, "end");
+    return take(p, "else") ? parse_until(p, "end") : take_seeing_all(p, "end");
 }
 
 /* After a dot, which may stand alone. */
@@ -232,7 +275,7 @@ static bool parse_field(struct parser *p)
 
 static bool parse_compound(struct parser *p)
 {
-    if (take(p, "reduce foreach")) {
+    if (take_seeing_all(p, "reduce foreach")) {
         return parse_until(p, "(") && parse_arguments(p) > 1;
     }
     return take(p, "(")    ? parse_until(p, ")")
@@ -244,8 +287,13 @@ static bool parse_compound(struct parser *p)
 
 static bool parse_operand(struct parser *p)
 {
-    if (take_number(p) || take(p, "..")) {
+    if (take_number(p) || take_seeing_all(p, "..")) {
         return true;
+    }
+    if (*p->at == '.' && is_letter(p->at[1])) {
+        see_member(p, p->at + 1);
+    } else if (*p->at == '.') {
+        see_all(p);
     }
     if (take(p, "$")) {
         return take(p, "ENV __loc__") || (p->has_variables && take_name(p));
@@ -266,8 +314,9 @@ static bool parse_index(struct parser *p)
 static bool parse_term(struct parser *p)
 {
     bool is_good = true;
-    for (bool is_definition; is_good && ((is_definition = take_binding(p, "def")) ||
-                                         take_binding(p, "label") || take(p, "- try break"));) {
+    for (bool is_definition;
+         is_good && ((is_definition = take_binding(p, "def")) || take_binding(p, "label") ||
+                     take(p, "-") || take_seeing_all(p, "try break"));) {
         is_good = !is_definition || (parse_call(p) && take(p, ":") && parse_until(p, ";"));
     }
     is_good = is_good && parse_operand(p);
@@ -280,16 +329,27 @@ static bool parse_term(struct parser *p)
     return is_good;
 }
 
+static bool take_operator(struct parser *p)
+{
+    if (take(p, "== != <= >=") || take_seeing_all(p, "//= |= += -= *= /= %= = catch")) {
+        return true;
+    }
+    if (take(p, "|")) {
+        p->members = NULL; /* it binds least, so the rest of the expression gets the left side */
+        return true;
+    }
+    return take(p, "// + - * / % < > and or") || take_binding(p, "as");
+}
+
 static bool parse_expression(struct parser *p, bool with_commas)
 {
-    static const char operators[] =
-        "//= // |= += -= *= /= %= == != <= >= | + - * / % = < > and or catch";
+    struct jq_members *members = p->members;
     p->is_too_deep |= ++p->depth > DEPTH_MAX;
     bool is_good = !p->is_too_deep && parse_term(p);
-    while (is_good &&
-           (take(p, operators) || take_binding(p, "as") || (with_commas && take(p, ",")))) {
+    while (is_good && (take_operator(p) || (with_commas && take(p, ",")))) {
         is_good = parse_term(p);
     }
+    p->members = members;
     p->depth--;
     return is_good;
 }
@@ -310,4 +370,13 @@ enum status jq_syntax_check(const char *text, struct error *error)
                ? STATUS_OK
                : error_set(error, STATUS_INVALID, "jq cannot compile character %zu of '%s'",
                            (size_t)(p.at - text) + 1, text);
+}
+
+void jq_syntax_find_members(const char *text, struct jq_members *members)
+{
+    struct parser p = {.text = text, .at = text, .members = members};
+    /* The versions of jq disagree on where a comment ends. */
+    if (strchr(text, '#') != NULL || !parse_expression(&p, true) || peek(&p) != '\0') {
+        members->is_all = true;
+    }
 }

@@ -4,6 +4,11 @@
 #pragma once
 
 #include "base/status.h"
+#include "lib/delivery/spec/members.h"
 
 /* INVALID. It stops checking at 64 levels of nesting. */
 NODISCARD enum status jq_syntax_check(const char *text, struct error *error);
+
+/* Adds the members of its input that the program can see. They borrow from the text. In any doubt it
+ * sets `is_all`. */
+void jq_syntax_find_members(const char *text, struct jq_members *members);
