@@ -183,6 +183,7 @@ def options_in(reference: str) -> set[str]:
     for section in reference.split("\n### ")[1:]:
         title = section.partition("\n")[0].replace("weirctl ", "weir ")  # both names have every command
         forms = re.findall(r"^\| `(-.*?)` \|", section, re.MULTILINE)
+        forms += [line.replace("`", "") for line in re.findall(r"^(?:Options as in|\[Common options).*?\): (.*)", section, re.MULTILINE)]
         found |= {title, *(f"{title} {option}" for form in forms for option in re.findall(r"(?:^|, )(--?[\w-]+)", form))}
     return found
 
