@@ -38,7 +38,7 @@ weir_library(client_program
             rejected/change.c rejected/list.c rejected/search.c
             sql/applications.c sql/forecast.c sql/sql.c sql/sql_control.c sql/sql_import.c sql/sql_inspect.c
             sql/sql_columns.c sql/sql_list.c sql/sql_live.c sql/sql_prompt.c sql/sql_show.c usage/command.c usage/report.c
-            delivery/delivery.c delivery/delivery_schema.c delivery/delivery_show.c delivery/delivery_target.c
+            delivery/delivery.c delivery/delivery_sample.c delivery/delivery_schema.c delivery/delivery_show.c delivery/delivery_target.c
             delivery/delivery_options.c delivery/delivery_repeat.c delivery/delivery_tools.c delivery/delivery_update.c delivery/target_options.c topic/topic.c
             topic/bulk.c topic/call.c topic/manage.c topic/publish.c cluster/space.c
     LINK access archive archive_recovery_key aws oidc ${CMAKE_DL_LIBS} lib_kafka_topic setting_stream status cli_dev iam iam_rights client_cli client_multilang client_upgrade weir_client

@@ -4,6 +4,7 @@ weir_library(record
     SOURCES scan.c key.c framing.c csv.c csv_write.c path.c names.c name_table.c numeral.c times.c time_units.c iso_time.c moment.c scalar.c
             time_pattern.c time_pattern_read.c time_pattern_write.c
             columns.c cells.c map_keys.c duplicates.c unmatched.c infer.c evolve.c evolve_stated.c widen.c siblings.c sql_types.c notices.c change.c placeholder.c debezium.c debezium_types.c
+            spelling.c
     LINK proto_wire base m)
 
 weir_library(record_details SOURCES details.c LINK proto_wire weir_headers base)

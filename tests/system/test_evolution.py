@@ -476,3 +476,26 @@ def test_a_rejected_change_is_a_finding_until_it_is_repaired(delivery, database)
     delivery.follow(finding)
     wait_for("the row is right", 60, lambda: database.ask(f"SELECT stock FROM {delivery.name} WHERE id = 7") == "3000000000")
     assert not delivery.findings()
+
+
+def test_a_misspelt_column_is_refused_but_a_rare_one_is_not(delivery):
+    usual = {"amount": 5, "userId": 1, "ship": {"city": "Bonn"}, "items": [{"price": 1}], "line1": "a", "errors": 0, "rest": 1}
+    declared = "AMOUNT int, note string, line2 string, error string, _rest string"
+    delivery.start("lake", [usual] * 1500 + [{"error": "rare"}], "--columns", declared)
+    for columns, field in [("amout int", "amount"), ("user_id int", "userId"), ("ship struct<ctiy:string>", "city"),
+                           ("items array<struct<prize:int>>", "price")]:
+        done = delivery.ctl("update", "--columns", columns, check=False)
+        assert done.returncode != 0 and f'is in no record, but the field "{field}" is' in done.stderr
+    done = delivery.rig.ctl("create", unique("other"), "--stream", delivery.name, "--target", "lake", "--columns", "amout int", check=False)
+    assert done.returncode != 0 and '"amout"' in done.stderr
+    delivery.ctl("update", "--columns", "amout int, amount int")
+
+
+@pytest.mark.parametrize("target", ["lake", "directory"])
+def test_a_column_that_turns_out_to_be_misspelt_is_reported(delivery, target):
+    columns = ("--columns", "id int, note string, amout int")
+    delivery.start(target, [{"id": 1, "other": 1}], *columns)
+    assert delivery.put() == 0 and not delivery.findings()
+    delivery.put({"id": 2, "amount": 5})
+    assert f'"amout" of "{delivery.name}" is in no record, but the field "amount" is' in delivery.finding("table_rows_outdated")["what"]
+    delivery.ctl("update", *columns)  # a list that stays is not refused

@@ -190,12 +190,17 @@ int delivery_define(struct program *program, const char *name, struct spec *spec
                     enum weir_define what, uint32_t version)
 {
     struct error why = {0};
+    const bool keeps_columns =
+        program->delivery.columns == NULL || strcmp(program->delivery.columns, spec->columns) == 0;
     if (delivery_read_options(program, what == WEIR_DEFINE_CREATE, spec, &why) != STATUS_OK) {
         return program_fail(program, WEIR_INVALID, "%s", why.text);
     }
     int code = check_names(program, what == WEIR_DEFINE_CREATE, spec);
     if (code != EXIT_CODE_OK) {
         return code;
+    }
+    if (!keeps_columns && delivery_check_spelling(program, name, spec, &why) != STATUS_OK) {
+        return program_fail(program, WEIR_INVALID, "%s", why.text);
     }
     if (spec->unique_keys[0] != '\0' && spec->retry_ms != 0) {
         (void)fprintf(

@@ -42,6 +42,10 @@ bool delivery_changes_option(const struct program *program, const char *name);
 /* For --columns auto: sets the columns from a sample of the source, and the input format if the sample needs one. */
 NODISCARD enum status delivery_infer_columns(const struct program *program, struct spec *spec,
                                              struct error *error);
+/* INVALID: the stream's records show that a declared column is misspelt. If they cannot all be read, or are
+ * not what the columns get, the workers report that. */
+NODISCARD enum status delivery_check_spelling(const struct program *program, const char *name,
+                                              const struct spec *spec, struct error *error);
 /* Prints a hint if the stream begins with Debezium's events. */
 void delivery_hint_at_input_format(const struct program *program, const struct spec *spec);
 /* After an update of a table's columns: has a worker try them. False: it says that the table cannot get

@@ -81,6 +81,11 @@ void plan_drop(struct plan *plan)
             serde_history_release(&plan->history->known);
             free(plan->history);
         }
+        if (plan->spelling != NULL) {
+            (void)pthread_mutex_destroy(&plan->spelling->lock);
+            arena_release(&plan->spelling->arena);
+            free(plan->spelling);
+        }
         patterns_release(&plan->patterns);
         filter_free(plan->filter);
         columns_release(&plan->columns);
@@ -177,6 +182,17 @@ static enum status open_time_units(struct worker *worker, const struct weir_defi
                : error_set(error, STATUS_NO_MEMORY, "out of memory");
 }
 
+static enum status open_spelling(struct plan *plan, struct error *error)
+{
+    struct plan_spelling *spelling = plan->spelling = calloc(1, sizeof(*spelling));
+    if (spelling == NULL) {
+        return error_set(error, STATUS_NO_MEMORY, "out of memory");
+    }
+    (void)pthread_mutex_init(&spelling->lock, NULL);
+    spelling->check = spelling_of_columns(&spelling->arena, &plan->columns);
+    return STATUS_OK;
+}
+
 static struct plan *plan_make(struct worker *worker, const struct weir_definition *from,
                               struct error *error)
 {
@@ -195,6 +211,7 @@ static struct plan *plan_make(struct worker *worker, const struct weir_definitio
     status = status == STATUS_OK ? open_time_units(worker, from, &plan->spec, error) : status;
     if (status == STATUS_OK && plan->spec.columns[0] != '\0') {
         status = spec_columns(&plan->spec, &plan->columns, error);
+        status = status == STATUS_OK ? open_spelling(plan, error) : status;
     }
     if (status == STATUS_OK) {
         status = spec_compile_filter(&plan->spec, &plan->filter, error);

@@ -31,6 +31,7 @@
 #include "lib/delivery/name/name.h"
 #include "lib/delivery/spec/report.h"
 #include "lib/record/columns.h"
+#include "lib/record/spelling.h"
 #include "lib/topics/patterns.h"
 
 /* Processes like this one, by their ids. */
@@ -90,6 +91,13 @@ struct plan_history {
     char name[SPEC_NAME_BYTES];
 };
 
+/* Whether a declared column is misspelt, by the records that this worker has sent. */
+struct plan_spelling {
+    pthread_mutex_t lock;
+    struct arena arena;
+    struct spelling check;
+};
+
 /* A version of a definition, for as long as a window needs it. */
 struct plan {
     atomic_uint references;
@@ -97,12 +105,13 @@ struct plan {
     struct spec spec;
     uint8_t digest[SHA256_BYTES]; /* of all in `spec` but where windows begin and end */
     struct zone *zone;
-    struct columns columns;       /* when the definition has any */
-    struct registry *registry;    /* NULL: the definition names none */
-    struct plan_history *history; /* of that registry's schemas */
-    struct filter *filter;        /* NULL: none */
-    struct patterns patterns;     /* these three: of a mapping */
-    bool scales;                  /* its concurrency follows the queue's backlog */
+    struct columns columns;         /* when the definition has any */
+    struct plan_spelling *spelling; /* ditto; otherwise NULL */
+    struct registry *registry;      /* NULL: the definition names none */
+    struct plan_history *history;   /* of that registry's schemas */
+    struct filter *filter;          /* NULL: none */
+    struct patterns patterns;       /* these three: of a mapping */
+    bool scales;                    /* its concurrency follows the queue's backlog */
     char failure_topic_arn[SPEC_NAME_BYTES * 3];
     /* With several tables, a copy for each that differs only in spec_choose_table(). A copy borrows all
      * from this plan, is not counted, and has no `tables` itself. */

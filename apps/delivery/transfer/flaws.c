@@ -54,6 +54,46 @@ void transfer_note_columns(struct transfer *t, const struct group *group,
     }
 }
 
+/* Reads a share of the records, and all of them while a column seems to be misspelt. */
+static void check_spelling(struct spelling *check, const struct group *group)
+{
+    enum { SAMPLE_BYTES = 64 * 1024 };
+    struct group_reader in = group_reader_at(group, 0);
+    struct bytes record;
+    const struct item *item;
+    for (size_t size = 0; spelling_verdict(check) != SPELLING_RIGHT &&
+                          (size < SAMPLE_BYTES || spelling_verdict(check) == SPELLING_WRONG) &&
+                          (item = group_next(&in, &record)) != NULL;
+         size += record.size) {
+        if (item->writer != 0) { /* a schema's aliases may fill a column of another name */
+            *check = (struct spelling){0};
+        } else {
+            spelling_add_objects(check, record);
+        }
+    }
+}
+
+void transfer_note_misspelt(const struct sending *s, const struct group *group)
+{
+    struct plan_spelling *spelling = s->plan->spelling;
+    if (spelling == NULL) {
+        return;
+    }
+    struct column_notices notices = {.outdated = "the column "};
+    const size_t size = strlen(notices.outdated);
+    (void)pthread_mutex_lock(&spelling->lock);
+    check_spelling(&spelling->check, group);
+    const bool is_wrong = spelling_verdict(&spelling->check) == SPELLING_WRONG;
+    if (is_wrong) {
+        spelling_describe(&spelling->check, bytes_of_string(s->transfer->parcel.delivery),
+                          notices.outdated + size, sizeof(notices.outdated) - size);
+    }
+    (void)pthread_mutex_unlock(&spelling->lock);
+    if (is_wrong) {
+        transfer_note_columns(s->transfer, group, &notices);
+    }
+}
+
 void transfer_note_rejected(struct transfer *t, const struct group *group, const char *reason)
 {
     const struct plan *plan = plan_of_group(t->plan, group);

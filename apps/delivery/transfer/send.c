@@ -368,6 +368,9 @@ static bool send_group(const struct sending *s, size_t number)
         sent =
             keeps_objects(s) ? send_object(s, group, PLACE_MAIN) : send_records(&to_table, number);
     }
+    if (sent == SENT) {
+        transfer_note_misspelt(s, group);
+    }
     return sent == SENT;
 }
 

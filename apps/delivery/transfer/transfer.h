@@ -209,6 +209,7 @@ void transfer_note_dropped(const struct sending *s, const struct group *group,
                            const struct unmatched *unmatched, enum remedy remedy);
 void transfer_note_columns(struct transfer *t, const struct group *group,
                            const struct column_notices *notices);
+void transfer_note_misspelt(const struct sending *s, const struct group *group);
 /* It has rejected records, the first one for this reason. */
 void transfer_note_rejected(struct transfer *t, const struct group *group, const char *reason);
 /* After the whole window, which has so many `rejected` records. */
