@@ -202,8 +202,6 @@ def test_a_union_of_two_clocks_loses_no_row(replay):
     both = "(SELECT k FROM (SELECT t AS ROWTIME, k FROM e) a UNION ALL SELECT k FROM (SELECT t AS ROWTIME, k FROM e) b) u"
     rows, late = replay(f"SELECT k, COUNT(*) OVER (PARTITION BY k ROWS 999 PRECEDING) FROM {both}")
     check((rows, late), [(k, i + 1) for k, count in collections.Counter(r.k for r in 2 * ROWS).items() for i in range(count)], 0)
-    rows, late = replay(f"SELECT COUNT(*) FROM {both} GROUP BY STEP(u.ROWTIME BY {seconds(10)})")
-    assert (sum(count for count, in rows), late) == (2 * len(ROWS), 0)
 
 
 @main

@@ -217,11 +217,11 @@ bool call_check_format(struct call *call, enum time_dialect dialect)
     }
     if (has_text(format, "yy-mm") || has_text(format, "mm-dd") || has_text(format, "dd/mm") ||
         has_text(format, "mm/dd") || has_text(format, "dd.mm") || has_text(format, "yymm")) {
-        plan_warn(planner->plan, place, "write MM", "mm is the minute, not the month");
+        plan_refuse_new(planner, place, "write MM", "mm is the minute, not the month");
     } else if (has_text(format, "H:MM") || has_text(format, "h:MM")) {
-        plan_warn(planner->plan, place, "write mm", "MM is the month, not the minute");
+        plan_refuse_new(planner, place, "write mm", "MM is the month, not the minute");
     } else if (has_text(format, "mm:SS")) {
-        plan_warn(planner->plan, place, "write ss", "SS is the millisecond, not the second");
+        plan_refuse_new(planner, place, "write ss", "SS is the millisecond, not the second");
     } else if (has_text(format, "%")) {
         plan_warn(planner->plan, place, hint, "%% is a literal character in a time format");
     } else if (planner->is_standard && has_optional_section(pattern)) {

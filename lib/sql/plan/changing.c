@@ -91,8 +91,8 @@ static bool find_deletions(struct planner *planner, const struct statement *tabl
                        "the column " DELETED_FIELD " cannot hold Debezium's deletions");
             return false;
         }
-        plan_warn(planner->plan, place, "declare it BOOLEAN or STRING",
-                  "the column " DELETED_FIELD " of this table deletes no row");
+        plan_refuse_new(planner, place, "declare it BOOLEAN or STRING",
+                        "the column " DELETED_FIELD " of this table deletes no row");
         rows->retraction = has_field ? rows->columns[field].index : rows->retraction;
         return true;
     }

@@ -529,10 +529,11 @@ static void make_source(const struct connector *c, bool has_queries)
     }
     const struct statement *view = statement_find(c->planner, STATEMENT_VIEW, table->target);
     if (is_read && view && view->is_materialized && !view->options) {
-        plan_warn(c->planner->plan, table->target_place,
-                  "select FROM that query by its name, or give it WITH (KAFKA_TOPIC = 'name')",
-                  "this reads a stream of the cluster, which the query \"%.*s\" does not write",
-                  NAME_ARGUMENTS(view->name));
+        plan_refuse_new(
+            c->planner, table->target_place,
+            "select FROM that query by its name, or give it WITH (KAFKA_TOPIC = 'name')",
+            "this reads a stream of the cluster, which the query \"%.*s\" does not write",
+            NAME_ARGUMENTS(view->name));
     }
     if (is_read || !has_queries) {
         table->kind = c->is_file       ? STATEMENT_TABLE

@@ -79,6 +79,7 @@ bool query_distinct(struct query *query, const struct rising *rising, struct rel
     if (window->count == 0 && planner->is_standard) {
         return first_rows(query, &options, out);
     }
+    relation_require_one_clock(planner, out, query->select->place, "DISTINCT may repeat a row");
     if (window->count == 0 && !out->at_window_ends) {
         plan_warn(planner->plan, query->select->place,
                   "select the window, too: STEP(s.ROWTIME BY INTERVAL '1' MINUTE)",

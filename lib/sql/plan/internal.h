@@ -269,6 +269,12 @@ bool plan_has_budget(struct planner *planner);
 /* Remembers that the plan failed. `hint` may be NULL. */
 void plan_error(struct planner *planner, struct place place, const char *hint, const char *format,
                 ...) __attribute__((format(printf, 4, 5)));
+/* For what gives a wrong result: an error in a new text, and a warning in a stored one. */
+void plan_refuse_new(struct planner *planner, struct place place, const char *hint,
+                     const char *format, ...) __attribute__((format(printf, 4, 5)));
+/* For an operator that depends on time: plan_refuse_new() unless the rows are in one order of time. */
+void relation_require_one_clock(struct planner *planner, const struct relation *rows,
+                                struct place place, const char *outcome);
 
 /* ---- names ---- */
 

@@ -378,6 +378,13 @@ static bool connect_sides(struct joining *join)
         return plan_add(planner, first, out->own_time) &&
                relation_connect(planner, &join->left, first, 0);
     }
+    const struct source *source = join->source;
+    if (!planner->is_standard || source->within_ms > 0 || source->left->over ||
+        source->right->over) {
+        relation_require_one_clock(planner,
+                                   relation_is_ordered(&join->left) ? &join->right : &join->left,
+                                   source->place, "the join may miss pairs");
+    }
     if (join->left.clock != join->right.clock && !join->is_unordered) {
         out->clock = first = align_new(&planner->plan->arena, join->sides);
         if (!plan_add(planner, first, true)) {

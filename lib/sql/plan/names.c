@@ -52,6 +52,21 @@ void plan_warn(struct plan *plan, struct place place, const char *hint, const ch
     }
 }
 
+void plan_refuse_new(struct planner *planner, struct place place, const char *hint,
+                     const char *format, ...)
+{
+    char text[256];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof(text), format, arguments);
+    va_end(arguments);
+    if (is_new_text(planner)) {
+        plan_error(planner, place, hint, "%s", text);
+    } else {
+        plan_warn(planner->plan, place, hint, "%s", text);
+    }
+}
+
 bool is_same_name(const struct planner *planner, struct bytes a, struct bytes b)
 {
     (void)plan_spend(planner, 1);

@@ -328,15 +328,27 @@ static bool bind_clauses(struct query *query)
 }
 
 /* A stream is the clock of its rows when they come from several. */
-static void warn_of_clocks(const struct query *query)
+void relation_require_one_clock(struct planner *planner, const struct relation *rows,
+                                struct place place, const char *outcome)
 {
-    const struct op *clock = query->rows.clock;
-    if (clock && clock->kind->takes_any_order && !query->planner->is_final) {
-        plan_warn(
-            query->planner->plan, query->select->from->place,
-            "merge the streams first, and then set event time: ORDER BY t WITHIN …",
-            "the event time of these rows is set in several places, so ROWTIME may decrease and a window may be emitted twice");
+    if (!relation_is_ordered(rows) && !planner->is_final) {
+        plan_refuse_new(
+            planner, place, "merge the streams first, and then set event time: ORDER BY t WITHIN …",
+            "the event time of these rows is set in several places, so ROWTIME may decrease and %s",
+            outcome);
     }
+}
+
+/* A window of the last rows, or of all, takes them as they come. */
+static bool slides_by_time(const struct sliding *sliding)
+{
+    bool is_timed = false;
+    for (size_t i = 0; i < sliding->window_count; i++) {
+        const struct slide_window *window = &sliding->windows[i];
+        is_timed |=
+            (!window->is_rows && window->extent != TIME_NEVER) || sliding->sources[i]->order;
+    }
+    return is_timed;
 }
 
 static bool reads_time(const struct expression *e)
@@ -431,11 +443,13 @@ bool plan_query_over(struct planner *planner, const struct select *select,
         return false;
     }
     bool is_grouped = query->binder.grouping != NULL;
-    if ((is_grouped && !query->is_running) || query->sliding.count > 0) {
-        warn_of_clocks(query);
+    if (is_grouped ? !query->is_running : slides_by_time(&query->sliding)) {
+        relation_require_one_clock(planner, &query->rows, select->from->place,
+                                   is_grouped ? "a window may be emitted twice"
+                                              : "a window may have the wrong rows");
     }
-    return (is_grouped ? query_group(query) : plan_sliding(query)) && check_retractions(query) &&
-           query_result(query, out) &&
+    return !planner->failed && (is_grouped ? query_group(query) : plan_sliding(query)) &&
+           check_retractions(query) && query_result(query, out) &&
            plan_limit(query, select == planner->only_result && !select->union_all, out);
 }
 

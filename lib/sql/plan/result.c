@@ -89,8 +89,8 @@ static bool sorts_across_windows(struct query *query, const struct node *node, s
         return false; /* it orders them as they come, so they need not wait */
     }
     if (rising.kind != TERM_TIMED || query->select->stagger || query->time_value) {
-        plan_warn(
-            query->planner->plan, node->place, "sort in an outer SELECT, by FLOOR(ROWTIME TO …)",
+        plan_refuse_new(
+            query->planner, node->place, "sort in an outer SELECT, by FLOOR(ROWTIME TO …)",
             "this term does not follow the time of the results, so only results of the same time are sorted");
         return false;
     }
@@ -152,6 +152,10 @@ static bool first_term(struct query *query, const struct node *node, struct expr
                    "ORDER BY must begin with an expression that is monotonic in ROWTIME");
         return false;
     }
+    if (kind == TERM_TIMED) {
+        relation_require_one_clock(planner, &query->rows, node->place,
+                                   "the rows may not be sorted");
+    }
     out->keeps_time = kind == TERM_TIMED && (is_rowtime(&rows, node) || inner.is_time ||
                                              query->grouping.terms.count > 0 || query->window);
     if (out->keeps_time && query->binder.grouping && spans_windows(query, &rows, node) &&
@@ -195,8 +199,9 @@ static bool check_within(struct query *query)
                    "ORDER BY … WITHIN sorts only by ascending time");
     } else if (time && !node_same(&query->binder, time, first) &&
                !(converts && node_same(&query->binder, time->arguments.list[0], first))) {
-        plan_warn(planner->plan, time->place, "sort by the same expression",
-                  "ROWTIME is set by the first term of ORDER BY … WITHIN, not by this expression");
+        plan_refuse_new(
+            planner, time->place, "sort by the same expression",
+            "ROWTIME is set by the first term of ORDER BY … WITHIN, not by this expression");
     }
     return !planner->failed;
 }

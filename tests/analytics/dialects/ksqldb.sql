@@ -168,8 +168,8 @@ CREATE STREAM a WITH (KAFKA_TOPIC='a') AS SELECT id FROM carts; CREATE STREAM b 
 --> id: 1 | 2
 
 CREATE STREAM a AS SELECT id FROM carts; CREATE STREAM again (id INT) WITH (KAFKA_TOPIC='A'); CREATE STREAM b AS SELECT id FROM again;
---> warning: this reads a stream of the cluster, which the query "a" does not write
---> id: 1 | 2
+--> error: this reads a stream of the cluster, which the query "a" does not write
+--> hint: select FROM that query by its name, or give it WITH (KAFKA_TOPIC = 'name')
 
 SELECT userId, COUNT(*) FROM orders GROUP BY userId PARTITION BY userId;
 --> error: rows that are grouped or updated have their partition key already

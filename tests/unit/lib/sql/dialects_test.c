@@ -8,12 +8,14 @@
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define MINUTE       "STEP(s.ROWTIME BY INTERVAL '1' MINUTE)"
 #define BY_TIME(s)   "(SELECT t AS ROWTIME, k FROM " s ")"
+#define MERGED       "(SELECT * FROM " BY_TIME("s") " UNION ALL SELECT * FROM " BY_TIME("r") ") AS s"
 
 struct sample {
     const char *sql, *text, *hint;
 };
 
-static struct plan *plan_of(const char *sql, struct sql_errors *errors)
+static struct plan *plan_as(const struct plan_given *given, const char *sql,
+                            struct sql_errors *errors)
 {
     char code[1024];
     (void)snprintf(
@@ -21,7 +23,12 @@ static struct plan *plan_of(const char *sql, struct sql_errors *errors)
         "CREATE INPUT s (k VARCHAR(8), v INTEGER, t TIMESTAMP) FROM STREAM 'x' FORMAT JSON;"
         "CREATE INPUT r (k VARCHAR(8), t TIMESTAMP) FROM STREAM 'y' FORMAT JSON;\n%s",
         sql);
-    return plan_new(bytes_of_string(code), NULL, errors);
+    return plan_new(bytes_of_string(code), given, errors);
+}
+
+static struct plan *plan_of(const char *sql, struct sql_errors *errors)
+{
+    return plan_as(NULL, sql, errors);
 }
 
 static void expect_message(const struct sample *sample, const struct sql_errors *said)
@@ -72,11 +79,6 @@ TEST(what_runs_but_is_hardly_meant_gets_a_warning)
         {"SELECT DISTINCT k FROM s", "same millisecond", "STEP("},
         {"SELECT COUNT(*) FROM s GROUP BY 1, " MINUTE, "GROUP BY 1 is a constant",
          "numbered from 1"},
-        {"SELECT COUNT(*) FROM (SELECT * FROM " BY_TIME("s") " UNION ALL SELECT * FROM " BY_TIME(
-             "r") ") AS s GROUP BY " MINUTE,
-         "in several places", "WITHIN"},
-        {"SELECT FLOOR(t TO HOUR) AS ROWTIME, k FROM s ORDER BY t WITHIN INTERVAL '1' SECOND",
-         "not by this", "the same"},
     };
     for (size_t i = 0; i < COUNT(samples); i++) {
         struct sql_errors errors = {0};
@@ -84,6 +86,47 @@ TEST(what_runs_but_is_hardly_meant_gets_a_warning)
         assert_non_null(plan);
         expect_message(&samples[i], &plan->warnings);
         plan_free(plan);
+    }
+}
+
+TEST(what_gives_a_wrong_result_is_refused_unless_it_is_stored)
+{
+    static const struct sample samples[] = {
+        {"SELECT COUNT(*) FROM " MERGED " GROUP BY " MINUTE, "emitted twice", "WITHIN"},
+        {"CREATE STREAM m (k VARCHAR(8)); CREATE PUMP p AS INSERT INTO m SELECT k FROM s; "
+         "CREATE PUMP q AS INSERT INTO m SELECT t AS ROWTIME, k FROM r; "
+         "SELECT COUNT(*) FROM m AS s GROUP BY " MINUTE,
+         "emitted twice", "WITHIN"},
+        {"SELECT COUNT(*) OVER (RANGE INTERVAL '1' HOUR PRECEDING) FROM " MERGED, "wrong rows",
+         "WITHIN"},
+        {"SELECT r.k FROM r OVER (RANGE INTERVAL '1' HOUR PRECEDING) JOIN " MERGED " ON s.k = r.k",
+         "miss pairs", "WITHIN"},
+        {"SELECT DISTINCT k, " MINUTE " FROM " MERGED, "repeat a row", "WITHIN"},
+        {"SELECT k FROM " MERGED " ORDER BY " MINUTE ", k", "not be sorted", "WITHIN"},
+        {"SELECT FLOOR(t TO HOUR) AS ROWTIME, k FROM s ORDER BY t WITHIN INTERVAL '1' SECOND",
+         "not by this", "the same"},
+        {"SELECT SUM(v) AS n FROM s WINDOWED BY STAGGER (PARTITION BY k, " MINUTE
+         " RANGE INTERVAL '1' MINUTE) ORDER BY " MINUTE ", n",
+         "of the same time are sorted", "outer SELECT"},
+        {"SELECT TIMESTAMP_TO_CHAR('yyyy-mm-dd', t) FROM s", "mm is the minute", "write MM"},
+        {"SELECT TIMESTAMP_TO_CHAR('HH:MM', t) FROM s", "MM is the month", "write mm"},
+        {"SELECT TIMESTAMP_TO_CHAR('HH:mm:SS', t) FROM s", "SS is the millisecond", "write ss"},
+        {"CREATE TABLE c (id INT PRIMARY KEY NOT ENFORCED, __deleted INT) WITH ('deletions' = 'true'); "
+         "SELECT id FROM c",
+         "deletes no row", "BOOLEAN"},
+    };
+    const struct plan_given stored[] = {{.rules = SQL_RULES_5}, {.is_old_text = true}};
+    for (size_t i = 0; i < COUNT(samples); i++) {
+        struct sql_errors errors = {0};
+        struct plan *plan = plan_of(samples[i].sql, &errors);
+        expect_message(&samples[i], &errors);
+        assert_null(plan);
+        for (size_t k = 0; k < COUNT(stored); k++) {
+            plan = plan_as(&stored[k], samples[i].sql, &(struct sql_errors){0});
+            assert_non_null(plan);
+            expect_message(&samples[i], &plan->warnings);
+            plan_free(plan);
+        }
     }
 }
 
@@ -96,6 +139,14 @@ TEST(what_is_well_gets_none)
          "; SELECT DISTINCT a.k FROM m a JOIN m b ON a.k < b.k"),
         ("SELECT DISTINCT k, " MINUTE " FROM s"),
         ("SELECT COUNT(*) FROM (SELECT k FROM s UNION ALL SELECT k FROM r) AS s GROUP BY " MINUTE),
+        "SELECT k FROM " MERGED,
+        "SELECT COUNT(*) OVER (ROWS 9 PRECEDING) FROM " MERGED,
+        ("SELECT COUNT(*) FROM (SELECT k FROM " MERGED
+         " ORDER BY s.ROWTIME WITHIN INTERVAL '1' MINUTE) AS s GROUP BY " MINUTE),
+        ("CREATE STREAM m (k VARCHAR(8)); CREATE PUMP p AS INSERT INTO m SELECT k FROM s; "
+         "CREATE PUMP q AS INSERT INTO m SELECT r.ROWTIME AS ROWTIME, k FROM r; "
+         "SELECT COUNT(*) FROM m AS s GROUP BY " MINUTE),
+        ("SELECT TIMESTAMP_TO_CHAR('HH:mm''-''dd', t) FROM s"),
         "SELECT k filter, v AS show FROM s using",
         "SELECT k ilike, v at, t nulls FROM s qualify WHERE v > 1",
         "SELECT SUM(v) OVER session FROM s emit WINDOW session AS (ROWS 1 PRECEDING)",

@@ -129,6 +129,16 @@ void query_generate(struct rng *rng, char out[QUERY_BYTES])
     }
 }
 
+struct plan *query_plan(const char *sql, struct sql_errors *errors)
+{
+    struct plan *plan = plan_new(bytes_of_string(sql), NULL, errors);
+    if (plan || !strstr(errors->list[0].text, "in several places")) {
+        return plan;
+    }
+    *errors = (struct sql_errors){0};
+    return plan_new(bytes_of_string(sql), &(struct plan_given){.is_old_text = true}, errors);
+}
+
 void query_records(struct rng *rng, struct query_record *out, unsigned count)
 {
     const int64_t begin = 1772359200000;

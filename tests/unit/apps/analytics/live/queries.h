@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/rng.h"
+#include "lib/sql/plan/plan.h"
 
 /* In a text that sets event time behind a window, a join or another event time. */
 #define QUERY_SETS_TIME_LATER "-- time is set behind state"
@@ -10,6 +11,8 @@ enum { QUERY_BYTES = 16384, QUERY_INPUTS = 2, QUERY_RECORD_BYTES = 96 };
 
 /* A text with a few pumps, each of which reads inputs or the streams before it. */
 void query_generate(struct rng *rng, char out[QUERY_BYTES]);
+/* plan_new(). A text that merges event times before a window is planned as a stored one, which goes on. */
+struct plan *query_plan(const char *sql, struct sql_errors *errors);
 
 struct query_record {
     int64_t arrival_ms;

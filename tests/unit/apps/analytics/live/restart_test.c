@@ -91,8 +91,7 @@ static void tell(struct worker *worker, size_t shard, int64_t before)
 static void begin(struct worker *worker, struct world *w, unsigned attempts)
 {
     struct sql_errors errors = {0};
-    *worker =
-        (struct worker){.world = w, .plan = plan_new(bytes_of_string(w->code), NULL, &errors)};
+    *worker = (struct worker){.world = w, .plan = query_plan(w->code, &errors)};
     if (!worker->plan) {
         fail_msg("%sline %u: %s", w->code, errors.list[0].place.line, errors.list[0].text);
     }

@@ -101,16 +101,3 @@ TEST(the_rules_of_1_0_keep_their_order_across_text_types)
                              NULL, bytes_of_string(RECORDS)),
                "3\n2\n1");
 }
-
-TEST(a_term_that_cannot_order_stagger_windows_gets_a_warning)
-{
-    struct plan *plan =
-        plan_new(bytes_of_string(
-                     SUMS "e WINDOWED BY STAGGER (PARTITION BY x, FLOOR(ts TO MINUTE) RANGE " STEP
-                          ") ORDER BY FLOOR(ts TO MINUTE), n"),
-                 NULL, &(struct sql_errors){0});
-    assert_non_null(plan);
-    assert_int_equal(plan->warnings.count, 1);
-    assert_has(plan->warnings.list[0].text, "only results of the same time are sorted");
-    plan_free(plan);
-}

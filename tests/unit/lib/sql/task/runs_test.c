@@ -131,7 +131,7 @@ static void put_records(struct task *task, size_t inputs, uint64_t seed, uint64_
 static struct result run(const char *sql, uint64_t seed, bool allows_runs)
 {
     struct result result = {0};
-    struct plan *plan = plan_new(bytes_of_string(sql), NULL, &result.mistakes);
+    struct plan *plan = query_plan(sql, &result.mistakes);
     if (!plan) {
         return result;
     }

@@ -175,7 +175,6 @@ TEST(what_is_probably_not_meant_has_one_warning)
 {
     expect_warning("TSDIFF(e.ROWTIME, e.ROWTIME)", "warning: TSDIFF(a, b) is b - a");
     expect_warning("1 AS a, 2 AS a", "several columns are called \"A\"");
-    expect_warning("TIMESTAMP_TO_CHAR('yyyy-mm-dd', e.ROWTIME)", "mm is the minute");
     expect_warning("TIMESTAMP_TO_CHAR('yyyy-MM-dd HH:mm:ss', e.ROWTIME)", NULL);
 }
 
