@@ -35,7 +35,7 @@ ALLOWANCES = {
     "*: rows of subscriptions": Allowance(10),
     "*: rows of flow_counts": Allowance(8),
     "*: rows of archive_rows": Allowance(10),
-    "*: rows of usage_r*": Allowance(20, filling=100),  # until DB_USAGE_RESOURCES_MAX is reached
+    "*: rows of usage_[ar]*": Allowance(20, filling=100),  # until DB_USAGE_RESOURCES_MAX is reached
     "*: state bytes": Allowance(128 * KIB),
     "*: snapshot bytes": Allowance(256 * KIB),
     "*: log entries": Allowance(400),
