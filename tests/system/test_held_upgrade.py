@@ -153,7 +153,11 @@ def test_an_older_standby_keeps_the_way_back_open(bin_dir):
         expect_throughout(UNFINISHED_S, lambda: upgrade.way_back()["possible"], "the upgrade has finished by itself")
         for name in reversed(sites.processes(sites.b)):
             sites.b.local("restart", name, "--bin", bin_dir)
-        wait_for("the way back is closed", 90, lambda: not upgrade.way_back()["possible"])
+        wait_for("the standby is upgraded", 90, lambda: "runs release 1.3.0" not in (upgrade.asks() or "runs release 1.3.0"))
+        assert "standby_limit" in [row["code"] for row in upgrade.check()["breaks"]]
+        upgrade.ctl("upgrade", "finish")
+        assert not upgrade.way_back()["possible"]
+        wait_for("the limit is in force", 60, lambda: "because it has a standby" in upgrade.ctl("archive", "status").stdout)
 
 
 def test_a_role_that_trusts_all_of_github_works_until_the_finish(bin_dir, tmp_path):

@@ -32,3 +32,6 @@ const Weir__SiteSurvey *standby_survey(const struct controller *c, uint64_t *out
 
 /* Whether this site has written that report itself. */
 bool standby_is_own(const struct controller *c, const Weir__SiteReport *report);
+
+/* Whether a standby is known to follow this site, and --max-behind has its default. */
+bool standby_will_limit_writes(const struct controller *c);

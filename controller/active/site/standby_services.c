@@ -157,6 +157,11 @@ static bool is_followed(const struct controller *c, const Weir__SiteServices *st
     return has_standby && status.settings != NULL && status.settings->max_behind_ms == 0;
 }
 
+bool standby_will_limit_writes(const struct controller *c)
+{
+    return archive_settings(c) != NULL && is_followed(c, &(Weir__SiteServices){0});
+}
+
 /* A service counts at once, and goes only when it is surely gone. */
 static void store_services(struct controller *c, const Weir__SiteServices *stored)
 {

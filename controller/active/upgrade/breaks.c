@@ -7,6 +7,7 @@
 #include "base/split.h"
 #include "base/stream_name.h"
 #include "controller/active/definitions/definitions.h"
+#include "controller/active/site/site.h"
 #include "controller/context/definitions.h"
 #include "lib/delivery/spec/spec.h"
 #include "lib/delivery/spec/target.h"
@@ -60,6 +61,16 @@ void archive_keep_breaks(struct controller *c, struct breaks *found)
             "its keep rises from 24 hours to 7 days, for which deletions can then be undone. "
             "The store holds deleted and expired data for 7 to 14 days. To prevent that, run "
             "weirctl archive set --keep 23h");
+    }
+}
+
+void standby_limit_breaks(struct controller *c, struct breaks *found)
+{
+    if (standby_will_limit_writes(c)) {
+        breaks_add(found, "archive", watch_settings(c->watch)->archive->target,
+                   "the cluster has a standby, so it will refuse writes after 5 minutes without "
+                   "its store, in case the standby has taken over. To prevent that, run weirctl "
+                   "archive set --max-behind off after finishing");
     }
 }
 
