@@ -306,25 +306,12 @@ def test_a_late_object_loses_no_record_of_a_repaired_function(table, subscribers
     assert list(map(json.loads, store.lines("raw/data/") + errors)) == [EVEN, ODD]
 
 
-def test_a_repaired_function_with_partition_keys_waits_at_a_table(table, subscribers):
-    """Only a target that changes its kind brings partition keys to a table."""
-    failing, rig, name = picky_function(table, subscribers), table.rig, table.name
-    table.target = f"{name}-changing"
-    table.sql("CREATE TABLE $t (id int, v text)")
-    rig.ctl("target", "create", table.target, "--folder", str(rig.lake))
-    table.deliver("id int, v string", [], keys=None, options=("--through", name, "--partition", "v=.v", "--prefix", "!{partitionKeyFromQuery:v}/",
-                                                              "--backup", "broken"))
-    rig.ctl("target", "update", table.target, "--postgres", table.database.url)
-    rig.kill_worker()  # it knows the new target
-    table.put(ODD, EVEN)
-    rig.waits(name, "no-directory")
-    failing.clear()
-    rig.kill_worker()
-    rig.waits(name, "partition keys")
-    table.ctl("update", "--partition", "", "--prefix", "", "--backup", "lake")
-    rig.waits(name, "delivery release")
-    table.ctl("release")
-    table.becomes([(1, "odd"), (2, "even")])
+def test_a_target_that_becomes_a_database_brings_no_partition_keys_to_a_table(table):
+    rig, name, target = table.rig, table.name, f"{table.name}-changing"
+    rig.ctl("target", "create", target, "--folder", str(rig.lake))
+    rig.deliver(name, [], "--target", target, "--columns", "id int, v string", "--partition", "v=.v", "--prefix", "!{partitionKeyFromQuery:v}/")
+    rig.ctl("target", "update", target, "--postgres", table.database.url)
+    assert "--partition does not apply" in table.ctl("update", "--table", name, check=False).stderr
 
 
 def test_faults_of_the_table_reject_nothing(table):
