@@ -56,4 +56,17 @@ def lists(w, records):
     yield Row("`weirctl stream list`", "command", w.command("stream", "list"), "`weirctl metrics`", floor)
 
 
-FUNCTIONS = searches, encodings, setup_files, lists
+def credentials(w, records):
+    """One of each kind for each 1,000 records."""
+    def each(*words):
+        return w.cost(lambda: [w.run(*(word.format(name) for word in words)) for name in names], ALL)
+
+    names = [unique("person") for _ in range(max(records // 1000, 1))]
+    floor = each("key", "create", "plain-{}")
+    yield Row("`key create --allow`", "command", each("key", "create", "{}", "--allow", "put:orders"), "without a grant", floor)
+    yield Row("`certificate issue`", "command", each("certificate", "issue", "{}", "--ca-dir", f"{w.cluster.dir}/certs"), "`key create`", floor)
+    yield Row("`certificate revoke`", "command", each("certificate", "revoke", "{}"), "`key create`", floor)
+    yield Row("`certificate list`", "command", w.command("certificate", "list", kinds=ALL), "`key list`", w.command("key", "list", kinds=ALL))
+
+
+FUNCTIONS = searches, encodings, credentials, setup_files, lists

@@ -61,6 +61,10 @@ def scan_lines(count):
     return lines(scans(count))
 
 
+def keyed_scans(count):
+    return [(row["customer"], line) for row, line in zip(scans(count), scan_lines(count), strict=True)]
+
+
 def table(count):
     """The flat fields of the scans, as CSV that Windows-1250 can hold."""
     out = io.StringIO()

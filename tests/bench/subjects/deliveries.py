@@ -5,12 +5,12 @@ import json
 
 from cluster import expect
 
-from harness.clients import ACCOUNT, unique
+from harness.clients import ACCOUNT, administrator, unique
 
 from . import data
 from .world import Row, World
 
-world = functools.partial(World, deliveries=1)
+world = functools.partial(World, deliveries=1, kafka=True)
 SOON = "--interval", "1s"
 STORING = "delivery", "broker"
 
@@ -47,6 +47,22 @@ def messages(w, records):
         w.run("delivery", "target", "create", target, f"--{kind}", name)
         floor = w.cost(functools.partial(w.run, kind, verb, name, *(("--group-field", "customer") if suffix else ()), stdin=path), STORING)
         yield Row(f"a delivery into a {what}", "command", w.deliver(stream, target, kinds=STORING, delivered=count), f"`weir {kind} {verb}`", floor)
+
+
+def other_cluster(w, records):
+    """Kafka's records with their keys and headers."""
+    def connect():
+        centre = w.enter_context(World(w.cluster.bin, w.rounds))
+        key, secret = administrator(centre.cluster)
+        w.cluster.run("weir", "delivery", "target", "create", "centre", "--weir", centre.cluster.env["WEIR_BOOTSTRAP"], "--ca-file",
+                      centre.cluster.env["WEIR_CA"], "--user", key, env=w.cluster.env | {"WEIR_ENDPOINT_KEY": secret})
+        return centre
+
+    centre, topic = w.once("centre", connect), w.kafka.create_topic()
+    w.produce(topic, data.keyed_scans(records))
+    floor = w.deliver(w.scans(records), "centre", "--into", centre.stream(), delivered=records)
+    yield Row("a delivery of whole records to another cluster", "Kafka", w.deliver(topic, "centre", "--into", centre.stream(), delivered=records),
+              "plain records", floor)
 
 
 def routes(w, records):
@@ -86,4 +102,4 @@ def inference(w, records):
               "as many values in 30", w.command("delivery", "schema", "infer", "--stream", narrow))
 
 
-FUNCTIONS = partition_keys, filters_and_repeats, messages, routes, schemas_in_tables, inference
+FUNCTIONS = partition_keys, filters_and_repeats, messages, other_cluster, routes, schemas_in_tables, inference

@@ -79,6 +79,18 @@ def periods(w, records):
               "`--from`", query(w, text, "--until-now", "--from", start + "Z", lines=records // 20))
 
 
+def start_at_a_time(w, records):
+    """In the middle of a window, so that the earlier half is read too."""
+    def cost(*options):
+        return query(w, f"CREATE TABLE t (grams BIGINT) WITH ('stream' = '{stream}');"
+                        "SELECT SUM(grams) AS grams FROM t GROUP BY TUMBLE(ROWTIME, INTERVAL '1' DAY) EMIT CHANGES", "--until-now", *options)
+
+    half = w.file(data.scan_lines(records)[:records // 2])
+    stream, start = w.stream(half), moment()
+    w.run("put", stream, stdin=half)
+    yield Row("SQL that starts at a time", "command", cost("--from", start + "Z"), "from the beginning", cost())
+
+
 def optional_fields(w, records):
     paths = [w.file(data.lines(data.readings(records // 5, sensors, 40)) * 5) for sensors in (160, 40)]
     costs = [query(w, f"SELECT id FROM {w.stream(path)} WHERE id = 7", lines=5) for path in paths]
@@ -120,4 +132,4 @@ def idle_application(w, records):
     w.cluster.run("weir", "sql", "delete", name, "--yes")
 
 
-FUNCTIONS = final_rows, in_the_console, periods, optional_fields, schemas_in_sql, applications, idle_application
+FUNCTIONS = final_rows, in_the_console, periods, start_at_a_time, optional_fields, schemas_in_sql, applications, idle_application

@@ -12,15 +12,6 @@ from .world import ALL, Row, World
 world = functools.partial(World, kafka=True, console=True)
 
 
-def produce(w, topic, pairs):
-    import confluent_kafka
-    errors = []
-    producer = confluent_kafka.Producer(w.kafka.librdkafka({"enable.idempotence": True, "linger.ms": 20, "queue.buffering.max.messages": 0}))
-    for key, value in pairs:
-        producer.produce(topic, value, key, 0, on_delivery=lambda error, _: error and errors.append(error))
-    expect(producer.flush(patient(120)) == 0 and not errors, f"Produce has failed: {errors[:1]}")
-
-
 def by_kafka(w, topic, count):
     import confluent_kafka
     with confluent_kafka.Consumer(w.kafka.librdkafka({"group.id": "bench", "enable.auto.commit": False})) as consumer:
@@ -62,17 +53,13 @@ READERS = {"Kafka": by_kafka, "AWS": by_aws, "Python": by_python, "command": by_
 
 
 def reads(w, name, stream, pairs):
-    """Beside a topic that has only ever had these records."""
+    """Beside a topic that has only ever had these records, which are still in memory and not compressed."""
     plain = w.kafka.create_topic()
-    produce(w, plain, pairs)
+    w.produce(plain, pairs)
     for interface, read in READERS.items():
         read(w, plain, len(pairs))
         cost, floor = (w.least(functools.partial(read, w, one, len(pairs)), ("broker", "console")) for one in (stream, plain))
         yield Row(name, interface, cost, "a plain topic", floor)
-
-
-def keyed(records):
-    return [(row["customer"], line) for row, line in zip(data.scans(records), data.scan_lines(records), strict=True)]
 
 
 def compaction(w, records):
@@ -83,19 +70,19 @@ def compaction(w, records):
     def first():
         return w.cluster.run("weir", "get", topic, "-n", "1").stdout.encode().rstrip()
 
-    pairs, topic = keyed(records), w.kafka.create_topic(settings={"cleanup.policy": "compact", "min.compaction.lag.ms": 3600000})
+    pairs, topic = data.keyed_scans(records), w.kafka.create_topic(settings={"cleanup.policy": "compact", "min.compaction.lag.ms": 3600000})
     pairs = [(pairs[-1][0], b"replaced"), *pairs]
     last = {key: at for at, (key, _) in enumerate(pairs)}
     newest = [pairs[at] for at in sorted(last.values())]
-    floor = w.cost(lambda: produce(w, topic, pairs), ALL)
+    floor = w.cost(lambda: w.produce(topic, pairs), ALL)
     yield Row("a pass of compaction", "Kafka", w.cost(compact, ALL), "producing the records", floor)
     yield from reads(w, "reading a compacted topic", topic, newest)
 
 
 def erasure(w, records):
-    pairs, topic = keyed(records), w.kafka.create_topic()
+    pairs, topic = data.keyed_scans(records), w.kafka.create_topic()
     keys = {key for key, _ in pairs[::100]}
-    floor = w.cost(lambda: produce(w, topic, pairs), ALL)
+    floor = w.cost(lambda: w.produce(topic, pairs), ALL)
     path = w.file([key.encode() for key in keys])
     cost = w.cost(lambda: w.run("stream", "erase", topic, "--keys", path, "--yes", "--wait", "unreadable"), ALL)
     yield Row("an erasure, until it is unreadable", "command", cost, "producing the records", floor)

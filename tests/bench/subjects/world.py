@@ -8,7 +8,7 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-from cluster import Cluster, expect, wait_until
+from cluster import Cluster, expect, patient, wait_until
 from console_client import Browser
 from meter import NO_LIMITS
 
@@ -64,7 +64,7 @@ class World(contextlib.ExitStack):
     def cpu(self, kinds):
         return sum(cpu_with_children(pid) for name, pid in self.pids.items() if name.startswith(kinds))
 
-    def idle(self, kinds, seconds=0.3):
+    def idle(self, kinds, seconds=0.2):
         """The cores that these processes use meanwhile."""
         before, began = self.cpu(kinds), time.monotonic()
         time.sleep(seconds)
@@ -150,6 +150,15 @@ class World(contextlib.ExitStack):
             expect(not reply["FailedRecordCount"], "PutRecords has refused records")
         return name
 
+    def produce(self, topic, pairs):
+        """Of keys and values, into the first partition."""
+        import confluent_kafka
+        errors = []
+        producer = confluent_kafka.Producer(self.kafka.librdkafka({"enable.idempotence": True, "linger.ms": 20, "queue.buffering.max.messages": 0}))
+        for key, value in pairs:
+            producer.produce(topic, value, key, 0, headers={"source": "scanner"}, on_delivery=lambda error, _: error and errors.append(error))
+        expect(producer.flush(patient(120)) == 0 and not errors, f"Produce has failed: {errors[:1]}")
+
     def target(self, kind="--folder"):
         name = unique("target")
         (self.dir / name).mkdir()
@@ -177,10 +186,10 @@ class World(contextlib.ExitStack):
             self.cluster.run("weir", "delivery", "delete", flow, "--yes")
         return cost
 
-    def analyse(self, text, *options, kinds=("analyst",), name=None, **counts):
+    def analyse(self, text, kinds=("analyst",), name=None, **counts):
         """The same for an SQL application."""
         def work():
-            self.cluster.run("weir", "sql", "create", flow, "-", *options or ("--from", "trim-horizon"), stdin=text)
+            self.cluster.run("weir", "sql", "create", flow, "-", "--from", "trim-horizon", stdin=text)
             self.wait_counts(f"sql/{flow}", **counts)
 
         flow = name or unique("application")
