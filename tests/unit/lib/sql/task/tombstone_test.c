@@ -100,6 +100,7 @@ TEST(a_key_is_read_in_its_stated_format)
          RAW("\0\0\0\0\1"
              "7"),
          "7\nNULL"},
+        {KEYED("STRING", "JSON_SR"), RAW("\0\0\0\0\1\"\\u0061\""), "a\nNULL"},
         {KEYED("DOUBLE", "KAFKA"), RAW("\x7f\xc0\0\0"), "its key is out of range"},
         {KEYED("INT", "raw"), RAW("123"), "no binary number"},
         {KEYED("STRING", "KAFKA"), RAW("\xff"), "its key is not UTF-8"},
