@@ -1,6 +1,7 @@
 #include "lib/record/search.h"
 
 #define PCRE2_CODE_UNIT_WIDTH 8
+#include <ctype.h>
 #include <pcre2.h>
 #include <regex.h>
 
@@ -12,17 +13,128 @@
 
 enum { HEAP_KIB = 16 * 1024, STEPS_MAX = 4000000, STEPS_PER_BYTE = 2, BYTES_PER_STEP = 16 };
 enum { STEPS_BEFORE_POSIX = 10000 };
+enum { LITERALS_MAX = 4, LITERAL_BYTES_MIN = 3 };
+
+/* Every match has one of these texts, so memmem() rules out most records. */
+struct literals {
+    struct bytes texts[LITERALS_MAX]; /* one for each alternative */
+    size_t count;                     /* 0: none are known */
+};
 
 struct search_pattern {
     pcre2_code *code; /* NULL: it is too large */
     pcre2_match_context *context;
     pcre2_match_data *data;
+    struct literals literals;
+    struct arena arena; /* of those */
     int64_t steps_left; /* for this record */
     size_t position;
     /* Decides where PCRE2 gives up. It does not backtrack, but cannot be limited either. */
     bool has_posix;
     regex_t posix;
 };
+
+/* ---- literals ---- */
+
+/* Of an escape's letter: it stands for a class or a boundary, and takes no argument. */
+static bool is_plain_class(char letter)
+{
+    return letter != '\0' && strchr("bBdDsSwW", letter) != NULL;
+}
+
+static bool is_escaped_sign(const char *at)
+{
+    return at[0] == '\\' && (ispunct((unsigned char)at[1]) != 0 || at[1] == ' ');
+}
+
+/* Behind the escape, brackets, counts or other byte at `at`. NULL: its syntax is not known here. */
+static const char *skip_pattern_item(const char *at)
+{
+    switch (*at) {
+    case '\0':
+        return NULL;
+    case '\\':
+        return is_escaped_sign(at) || is_plain_class(at[1]) ? at + 2 : NULL;
+    case '(':
+        return at[1] == '?' || at[1] == '*' ? NULL : at + 1;
+    case '{':
+        at += 1 + strspn(at + 1, "0123456789,");
+        return *at == '}' ? at + 1 : NULL;
+    case '[':
+        at += 1 + (at[1] == '^');
+        for (at += *at == ']'; *at != ']'; at += 1 + (*at == '\\')) {
+            if (*at == '\0' || *at == '[' ||
+                (*at == '\\' && !is_escaped_sign(at) && !is_plain_class(at[1]))) {
+                return NULL;
+            }
+        }
+        return at + 1;
+    default:
+        return at + 1;
+    }
+}
+
+/* The longest run of characters outside groups, up to the next | or the end, where *at then is. It is
+ * written at `room`. Empty: there is none, or the syntax is not known. */
+static struct bytes longest_run(const char **at, uint8_t *room)
+{
+    struct bytes longest = {0}, run = bytes_of(room, 0);
+    for (int depth = 0; **at != '\0' && (**at != '|' || depth > 0);) {
+        const char *item = *at;
+        if ((*at = skip_pattern_item(item)) == NULL) {
+            return (struct bytes){0};
+        }
+        depth += (*item == '(') - (*item == ')');
+        /* Repeats and the bytes of one character come after it, so look past both. */
+        const char *next = *at;
+        while ((*next & 0xc0) == 0x80 || *next == '+') {
+            next++;
+        }
+        bool is_optional = *next == '?' || *next == '*' || *next == '{';
+        if (depth > 0 || is_optional ||
+            !(is_escaped_sign(item) || !strchr("\\()[{.^$?*+", *item))) {
+            run = bytes_of(room, 0);
+            continue;
+        }
+        *room++ = (uint8_t)(*at)[-1];
+        longest = ++run.size > longest.size ? run : longest;
+    }
+    return longest;
+}
+
+/* Of a valid pattern, in the arena. None if it has any but the plainest syntax. */
+static struct literals literals_of(struct bytes pattern, struct arena *arena)
+{
+    struct literals found = {0};
+    const char *text = (const char *)arena_copy(arena, pattern).data, *at = text;
+    uint8_t *room = arena_take_bytes(arena, pattern.size + 1);
+    if (text == NULL || room == NULL || strlen(text) < pattern.size) {
+        return found;
+    }
+    do {
+        uint8_t *own_room = room + (at - text);
+        struct bytes run = longest_run(&at, own_room);
+        if (run.size < LITERAL_BYTES_MIN || found.count == LITERALS_MAX) {
+            return (struct literals){0};
+        }
+        found.texts[found.count++] = run;
+    } while (*at++ == '|');
+    return found;
+}
+
+/* False: the pattern cannot match. */
+static bool literals_allow(const struct literals *literals, struct bytes data)
+{
+    for (size_t i = 0; i < literals->count; i++) {
+        if (memmem(data.data, data.size, literals->texts[i].data, literals->texts[i].size) !=
+            NULL) {
+            return true;
+        }
+    }
+    return literals->count == 0;
+}
+
+/* ---- searches ---- */
 
 /* PCRE2's own limit starts anew at each position of the text, and does not count runs of characters. */
 static int on_step(pcre2_callout_block *step, void *context)
@@ -66,6 +178,9 @@ static enum status compile(struct search_pattern *pattern, struct bytes text,
     if (pattern->code != NULL && effort == SEARCH_THOROUGH) {
         (void)pcre2_jit_compile(pattern->code, PCRE2_JIT_COMPLETE); /* else it is interpreted */
     }
+    if (pattern->code != NULL) {
+        pattern->literals = literals_of(perl, &pattern->arena);
+    }
     (void)pcre2_set_heap_limit(pattern->context, HEAP_KIB);
     (void)pcre2_set_callout(pattern->context, on_step, pattern);
     if (pattern->has_posix && (options & PCRE2_UTF) == 0) {
@@ -97,6 +212,7 @@ void record_search_release(struct record_search *search)
         pcre2_match_data_free(pattern->data);
         pcre2_match_context_free(pattern->context);
         pcre2_code_free(pattern->code);
+        arena_release(&pattern->arena);
         if (pattern->has_posix) {
             regfree(&pattern->posix);
         }
@@ -155,6 +271,9 @@ static enum status find_by_posix(struct record_search *search, struct bytes data
 static enum status find(struct record_search *search, struct bytes data)
 {
     struct search_pattern *pattern = search->pattern;
+    if (!literals_allow(&pattern->literals, data)) {
+        return STATUS_NOT_FOUND;
+    }
     pattern->steps_left = STEPS_MAX + STEPS_PER_BYTE * (int64_t)data.size;
     int code = pattern->code == NULL ? PCRE2_ERROR_NULL
                                      : pcre2_match(pattern->code, data.data, data.size, 0, 0,

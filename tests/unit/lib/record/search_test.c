@@ -1,6 +1,7 @@
 #include "lib/record/search.h"
 
 #include <regex.h>
+#include <stdio.h>
 
 #include "base/cleanup.h"
 #include "lib/record/path.h"
@@ -67,6 +68,43 @@ TEST(the_forms_of_perl_keep_their_meaning)
     }
     assert_search("(", "", STATUS_INVALID);
     assert_search("[a\\", "", STATUS_INVALID);
+}
+
+/* The empty group makes a pattern's literals unknown, and changes nothing else. */
+TEST(the_literals_of_a_pattern_rule_out_no_match)
+{
+    static const char *const items[] = {
+        "a",   "b", "ab",  "aba",   "bab",   "ä",        "\\.",  "\\|", ".",    "|",     "?",
+        "*",   "+", "{0}", "{1,2}", "{",     "}",        "(",    ")",   "[a|]", "[^]b]", "[\\]a]",
+        "[(]", "]", "\\w", "\\b",   "\\x61", "\\Qa|\\E", "(?i)", "^",   "$"};
+    static const char *const texts[] = {"",      "a",        "ab",    "bab",  "abab",
+                                        "ABA",   "aabb",     "baba.", "abaä", "ababab|",
+                                        "ääab{", "bbab]aba", "a|aba"};
+    uint32_t random = 1;
+    for (int round = 0; round < 20000; round++) {
+        char slow[80] = "(?:)";
+        const char *quick = slow + strlen(slow);
+        for (int i = 0; i < 2 + round % 5; i++) {
+            random = random * 1664525 + 1013904223;
+            (void)snprintf(slow + strlen(slow), sizeof(slow) - strlen(slow), "%s",
+                           items[(random >> 16) % COUNT(items)]);
+        }
+        AUTO(record_search_release) struct record_search one = {0};
+        AUTO(record_search_release) struct record_search other = {0};
+        if (strchr("?*+{", *quick) != NULL ||
+            record_search_compile(&one, bytes_of_string(quick), SEARCH_BOUNDED, NULL) !=
+                STATUS_OK ||
+            record_search_compile(&other, bytes_of_string(slow), SEARCH_BOUNDED, NULL) !=
+                STATUS_OK) {
+            continue;
+        }
+        for (size_t i = 0; i < COUNT(texts); i++) {
+            if (record_search_test(&one, bytes_of_string(texts[i])) !=
+                record_search_test(&other, bytes_of_string(texts[i]))) {
+                fail_msg("%s in %s", quick, texts[i]);
+            }
+        }
+    }
 }
 
 TEST(a_command_decides_a_posix_expression_that_backtracks)
