@@ -233,7 +233,8 @@ static struct bytes unescape(struct bytes data, struct arena *arena)
 {
     enum { UNIT = sizeof("\\uXXXX") - 1 };
     struct json_reader json = {.arena = arena};
-    uint8_t *out = memchr(data.data, '\\', data.size) == NULL ? NULL : arena_take(arena, data.size);
+    uint8_t *out =
+        memchr(data.data, '\\', data.size) == NULL ? NULL : arena_take_bytes(arena, data.size);
     size_t size = 0;
     for (size_t at = 0, end = 0; out != NULL && at < data.size; at = end) {
         struct bytes plain;
@@ -242,9 +243,11 @@ static struct bytes unescape(struct bytes data, struct arena *arena)
         }
         if (end == at ||
             json_unescape(&json, bytes_of(data.data + at, end - at), &plain) != STATUS_OK) {
-            if (end == at) {
+            if (end == at) { /* another escape or a byte, and all up to the next escape */
                 end += data.data[at] == '\\' && at + 1 < data.size ? 2 : 1;
                 at = data.data[end - 1] == '/' ? end - 1 : at;
+                const uint8_t *next = memchr(data.data + end, '\\', data.size - end);
+                end = next == NULL ? data.size : (size_t)(next - data.data);
             }
             plain = bytes_of(data.data + at, end - at);
         }

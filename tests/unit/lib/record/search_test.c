@@ -107,6 +107,13 @@ TEST(the_literals_of_a_pattern_rule_out_no_match)
     }
 }
 
+TEST(a_search_looks_behind_escapes)
+{
+    assert_search("^aä/b\\\\n cü$", "a\\u00e4\\/b\\n c\\u00fc", STATUS_OK);
+    assert_search("xü", "\\/ x\\\\u00fc \\", STATUS_NOT_FOUND);
+    assert_search("^/ \\\\uZZZZ x\\\\$", "\\/ \\uZZZZ x\\", STATUS_OK);
+}
+
 TEST(a_command_decides_a_posix_expression_that_backtracks)
 {
     const char *text = "11111111111111111111111111111111111111111111111111! 1";
