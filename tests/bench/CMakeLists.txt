@@ -34,6 +34,10 @@ add_executable(weir_bench_paths EXCLUDE_FROM_ALL paths.c file_paths.c head_paths
 target_include_directories(weir_bench_paths PRIVATE ${CMAKE_SOURCE_DIR})
 target_link_libraries(weir_bench_paths PRIVATE broker_gateway_kinesis kafka_batch lib_kafka_topic PkgConfig::CMOCKA warnings)
 
+add_executable(weir_bench_record_paths EXCLUDE_FROM_ALL record_paths.c)
+target_include_directories(weir_bench_record_paths PRIVATE ${CMAKE_SOURCE_DIR})
+target_link_libraries(weir_bench_record_paths PRIVATE client_program delivery_filter record_search sql_task warnings)
+
 add_executable(weir_bench_ledger EXCLUDE_FROM_ALL ledger.c
     ${CMAKE_SOURCE_DIR}/tests/unit/broker/queue/core/client.c
     ${CMAKE_SOURCE_DIR}/tests/unit/broker/queue/core/rig.c)

@@ -23,8 +23,7 @@ static int compare_figures(const void *one, const void *other)
     return order != 0 ? order : a->is_kcl - b->is_kcl;
 }
 
-static void read_figures(struct figures *figures, const char *text, const char *prefix,
-                         const char *label)
+void figures_read(struct figures *figures, const char *text, const char *prefix, const char *label)
 {
     for (const char *line = text; line != NULL; line = strchr(line, '\n')) {
         line += *line == '\n';
@@ -68,7 +67,7 @@ void figures_open(struct figures *figures, struct program *program, const char *
     }
     const struct weir_process_answer *answer = processes_answer(&figures->processes, name);
     if (answer != NULL && answer->text != NULL) {
-        read_figures(figures, answer->text, prefix, label);
+        figures_read(figures, answer->text, prefix, label);
     }
 }
 

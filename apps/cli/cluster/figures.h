@@ -12,6 +12,8 @@ struct figures {
 /* Reads the samples of the metrics whose names begin with `prefix`, by the value of their `label`. */
 void figures_open(struct figures *figures, struct program *program, const char *prefix,
                   const char *label);
+/* The same from this text, into zeroed figures. */
+void figures_read(struct figures *figures, const char *text, const char *prefix, const char *label);
 void figures_close(struct figures *figures);
 
 /* The value of that metric for this value of the label; false: there is none. */
