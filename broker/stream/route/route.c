@@ -367,8 +367,9 @@ static uint32_t remote_timeout_ms(const struct routed_call *call)
 {
     uint64_t now_ms = net_now_ms(loop_of(call));
     uint64_t left_ms = call->deadline_ms > now_ms ? call->deadline_ms - now_ms : 0;
-    /* Another copy of a put would only queue behind the first. But a hint may have been wrong. */
-    bool waits = call->method == RPC_PUT && call->leader == 0;
+    /* Another copy of a put would only queue behind the first, and a count would begin anew to wait
+     * for slow reads. But a hint may have been wrong. */
+    bool waits = (call->method == RPC_PUT || call->method == RPC_LEDGER_LOOK) && call->leader == 0;
     return attempt_timeout_ms(left_ms, waits ? (uint32_t)left_ms : call->patience_ms,
                               call->any_replica);
 }
