@@ -138,12 +138,14 @@ enum status archive_sweep(struct archive_job *job, struct archive_swept *out)
 
 /* ---- packs and states ---- */
 
-/* What a worker that was killed has left in a directory. */
+/* What a worker that was killed has left in a directory. The next state and its cut may still be
+ * under way, since they are held back after they got their times. */
 static enum status sweep_unfinished(struct archive_job *job, const char *name)
 {
     struct archive_name whole;
     bool is_old = archive_name_unfinished(name, &whole) &&
-                  archive_name_time(whole.text) + job->view.keep_ms < job->view.now_ms;
+                  archive_name_time(whole.text) + job->view.keep_ms < job->view.now_ms &&
+                  archive_name_time(whole.text) < job->view.state_ms;
     return is_old ? job_remove(job, name) : STATUS_OK;
 }
 

@@ -250,3 +250,20 @@ TEST(a_pack_that_is_lost_before_or_after_its_join_is_missed)
         day_end();
     }
 }
+
+TEST(an_unfinished_state_that_is_older_than_keep_stays_until_a_later_one_is_stored)
+{
+    static const char part[] = "0000000000000009/state/.1800000000000-86.enc.ahead.21b7f607.part";
+    day_begin();
+    day.seconds = 10;
+    assert_int_equal(day_put(NULL, part, bytes_of("x", 1), NULL), STATUS_OK);
+    struct archive_job job = day_job();
+    job.view.keep_ms = 2000;
+    job.view.state_ms = DAY_BEGINS_MS - 1;
+    assert_int_equal(archive_sweep_cluster(&job), STATUS_OK);
+    assert_int_equal(day.count, 1);
+    job.view.state_ms = DAY_BEGINS_MS + 1;
+    assert_int_equal(archive_sweep_cluster(&job), STATUS_OK);
+    assert_int_equal(day.count, 0);
+    day_end();
+}
