@@ -335,13 +335,13 @@ static enum status fetch_positions(struct search *s, const struct found *ahead,
     if (status == STATUS_NOT_FOUND && !s->is_quiet) {
         (void)fprintf(stderr,
                       "warning: some shard could not be uploaded before this state or any older "
-                      "one, so consumers and SQL may not repeat what they had put there\n");
+                      "one, so consumers may not repeat what they had put there\n");
     } else if (status == STATUS_OK && !s->is_quiet) {
         char when[TIME_BYTES];
         date_write(when, sizeof(when), TIME_FORMAT, archive_name_time((*out)->key));
         (void)fprintf(stderr,
                       "note: some shard could not be uploaded before this state, so consumers "
-                      "and SQL go back to their positions of %s\n",
+                      "go back to their positions of %s\n",
                       when);
         json_string(&s->json, "positions_of", name_of(*out));
     }
@@ -421,7 +421,11 @@ static void describe_cut(struct search *s, const char *cut)
     }
     if (strstr(strrchr(cut, '/'), ARCHIVE_STATE_AHEAD) != NULL) {
         (void)fprintf(
-            stderr, "warning: some shard could not be uploaded up to %s, and ends earlier\n", when);
+            stderr,
+            "warning: some shard could not be uploaded up to %s, and ends earlier. An SQL "
+            "application that wrote to it writes the lost rows again only after weirctl sql start "
+            "NAME --from POSITION\n",
+            when);
     }
 }
 
