@@ -129,7 +129,8 @@ def test_a_restored_store_has_its_records_or_says_that_they_are_lost(bin_dir, co
         assert ("early" in said.stdout, "2 that were lost" in said.stderr) == (covers_all, not covers_all), said
         cluster.run("weirctl", "sql", "start", name)
         reject(cluster, name, "after")
-        assert len(listed(cluster, name)) == (3 if covers_all else 1)
+        # Without `covers_all` the application's position is lost too, so it rejects the first two again.
+        assert sorted(json.loads(record["data"])["n"] for record in listed(cluster, name)) == ["after", "before", "early"]
 
 
 def test_a_store_is_in_its_teams_usage_and_not_in_its_quotas(cluster):

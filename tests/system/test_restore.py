@@ -271,9 +271,10 @@ def test_many_searches_of_an_absent_archive_hold_up_no_queue(archive):
     Records(archive, "plain").put(1)
     records.wait_dropped()
     queues = [f"orders/tasks-{number}" for number in range(50)]
-    for queue in *queues, "plain/tasks":
+    for queue in "plain/tasks", *queues:
+        if queue == queues[-10]:  # the last ones have read nothing, so their counts also wait for their oldest records
+            cluster.local("term", "archivist-1")
         cluster.run("weir", "queue", "create", queue, "--from", "trim-horizon")
-    cluster.local("term", "archivist-1")
     with ThreadPoolExecutor(len(queues)) as pool:
         counts = pool.map(lambda queue: cluster.json("weir", "queue", "describe", queue).get("visible", 0), queues * 2)
         time.sleep(1)
@@ -501,27 +502,25 @@ def test_one_archived_record_that_expires_is_a_gap_and_control_batches_are_none(
         set_clocks(f"+{minutes}m")
         archive.wait("the cluster has that time", lambda: states(archive)[0]["time_ms"] > (time.time() + (minutes - 5) * 60) * 1000)
 
-    def expire_unseen(time, offset):
-        stop(of_queue)
-        set_clocks(time)
-        archive.wait("its piece is deleted", lambda: all(offset not in records.offsets_in(name) for name in records.objects(".piece")), seconds=30)
-        set_clocks(time, while_down=of_stream, start=of_queue)
+    def wait_deleted(offset):
+        archive.wait("its piece is deleted", lambda: all(offset not in records.offsets_in(name) for name in records.objects(".piece")))
+
+    def brokers_of(stream):
+        return sorted(replica["broker"] for replica in cluster.shards(stream)[0]["replicas"])
 
     def health():
         return cluster.run("weirctl", "health", check=False).stdout
 
     cluster, of_stream, of_queue = archive.cluster, [f"broker-{n}" for n in (1, 2, 3)], [f"broker-{n}" for n in (4, 5, 6)]
-    for name in of_stream:
-        ctl(archive, f"broker drain {name}")
-    cluster.create("first", 1)
-    cluster.run("weir", "queue", "create", "first/places-the-ledgers")
-    for name in of_stream:
-        ctl(archive, f"broker undrain {name}")
+    ctl(archive, "balance off all")
     stop(of_queue)
     records = archive.create("orders")
-    ctl(archive, "stream retention orders 1")
-    set_clocks("+0", while_down=["archivist-1"], start=of_queue)
+    set_clocks("+0", start=of_queue)
+    stop(of_stream)
     cluster.run("weir", "queue", "create", "orders/tasks", "--from", "trim-horizon")
+    set_clocks("+0", start=of_stream)
+    ledger, = (row["name"] for row in cluster.json("weirctl", "queue", "ledgers")["ledgers"])
+    assert (brokers_of("orders"), brokers_of(ledger)) == (of_stream, of_queue)
     records.put(1)
     cluster.run("weir", "queue", "receive", "orders/tasks", "--count", "1")
     received = records.last_offsets()[0]
@@ -536,10 +535,19 @@ def test_one_archived_record_that_expires_is_a_gap_and_control_batches_are_none(
     count()
     advance(80)
     count()
-    expire_unseen("+80m", received + 1)
+    # Not by the clocks' jump: that can move the ledger to a leader that has not seen the control batches.
+    ctl(archive, "stream retention orders 1")
+    count()
+    wait_deleted(received + 1)
+    count()
+    stop(of_queue)
+    set_clocks("+80m", while_down=of_stream, start=of_queue)
     count()
     assert " a gap" not in health()
-    expire_unseen("+3h", records.last_offsets()[0])
+    stop(of_queue)
+    set_clocks("+3h")
+    wait_deleted(records.last_offsets()[0])
+    set_clocks("+3h", while_down=of_stream, start=of_queue)
     wait_health(archive, "queue orders/tasks has a gap", seconds=20)
 
 
@@ -823,18 +831,27 @@ def test_a_stuck_shard_only_delays_the_state(archive):
     assert "could not be uploaded" in fetch_state(archive).stderr
 
 
+def stop_uploads(records):
+    """Of a stream with one shard and no piece: a file takes the place of its directory, and the children wait for their parent's SEAL.
+    Returns that file."""
+    archive = records.archive
+    state = next(name for name in archive.store.sizes(PREFIX) if "/state/" in name)
+    obstacle = Path(archive.store.path, state.partition("/state/")[0], str(records.id))
+    obstacle.touch(exist_ok=False)
+    ctl(archive, f"shard split {records.stream} 0")
+    return obstacle
+
+
+@pytest.mark.folder
 @pytest.mark.cluster(lag="20s")
-def test_a_state_follows_other_streams_while_plaintext_stops_one(archive):
-    cluster, records = archive.cluster, archive.create("orders", local="24h")
+def test_a_state_follows_other_streams_while_one_is_stuck(archive):
+    cluster, records, stuck = archive.cluster, archive.create("orders", local="24h"), archive.create("stuck", local="24h")
     wait_first_state(archive)
-    cluster.create("stuck", 1)
-    for verb in "encrypt", "decrypt":
-        ctl(archive, f"stream {verb} stuck")
-    cluster.run("weir", "put", "stuck", stdin="plain\n")
     load = records.feed(100)
     try:
-        for verb in "encrypt", "archive":
-            ctl(archive, f"stream {verb} stuck")
+        stop_uploads(stuck)
+        stuck.put(1)
+        cluster.create("other", 1)  # which calls for a state
         state = archive.wait("a state is uploaded without it", lambda: (row := states(archive)[0])["is_ahead"] and row)
         cluster.local("kill", "archivist-1")
     finally:
@@ -844,18 +861,18 @@ def test_a_state_follows_other_streams_while_plaintext_stops_one(archive):
     assert before and packs.count(records.line(len(before) - 1).encode())
 
 
+@pytest.mark.folder
+@pytest.mark.parametrize("covers_all", [True, False])
 @pytest.mark.cluster(analysts=1, keep="2s")
-def test_no_input_is_skipped_whose_output_was_stuck(archive, tmp_path):
-    """Plaintext stops the sink's uploads. One consumer is older than that, and one newer."""
-    cluster, source = archive.cluster, archive.create("source")
+def test_no_input_is_skipped_whose_output_was_stuck(archive, tmp_path, covers_all):
+    """The sink's uploads stop. One consumer is older than that, and one newer."""
+    if covers_all:
+        ctl(archive, "archive set --all")
+    cluster, source, sink = archive.cluster, archive.create("source"), archive.create("sink", local="24h")
     tables, keys = Administrator(cluster).dynamodb, {"kcl": "leaseKey", "other": "id"}
     for name, key in keys.items():
         tables.create_table(TableName=name, KeySchema=[{"AttributeName": key, "KeyType": "HASH"}], BillingMode="PAY_PER_REQUEST",
                             AttributeDefinitions=[{"AttributeName": key, "AttributeType": "S"}])
-    cluster.create("sink", 1)
-    for verb in "encrypt", "decrypt":
-        ctl(archive, f"stream {verb} sink")
-    cluster.run("weir", "put", "sink", stdin='{"n": -1}\n')
     (tmp_path / "copy.sql").write_text(COPY)
 
     def rows():
@@ -881,18 +898,22 @@ def test_no_input_is_skipped_whose_output_was_stuck(archive, tmp_path):
 
     work("older")
     wait_safe(archive)
-    for verb in "encrypt", "archive":
-        ctl(archive, f"stream {verb} sink")
+    obstacle = stop_uploads(sink)
     ctl(archive, f"sql create copy {tmp_path}/copy.sql --from trim-horizon")
     ctl(archive, "shard split source 0")
     work("older", "newer")
     archive.wait("SQL has copied them", lambda: 99 in rows())
-    noted_ms = time.time() * 1000 + 12000  # SQL stores its positions every 10 s
+    archive.wait("SQL has stored its position", lambda: (counts := cluster.json("weirctl", "sql", "describe", "copy")["counts"])["read"] == 100
+                 and counts["pending"] == 0)
+    noted_ms = time.time() * 1000
     archive.wait("a state has its position", lambda: states(archive)[0]["time_ms"] > noted_ms, 120)
     lose(cluster)()
-    assert "go back to their positions" in fetch_state(archive).stderr
+    obstacle.unlink()
+    said = fetch_state(archive).stderr
+    assert "go back to their positions" in said and ("sql start NAME --from" in said) == covers_all, said
     restore(archive)
-    ctl(archive, "sql start copy")
+    assert not rows()
+    ctl(archive, "sql start copy" + " --from trim-horizon" * covers_all)
     ctl(archive, "shard merge source 1 2")  # so the last line is read last
     source.put(1)
     assert consume("older") == list(range(50, 101)) and consume("newer") == list(range(101))
