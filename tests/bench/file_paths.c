@@ -1,7 +1,6 @@
 #include "tests/bench/file_paths.h"
 
 #include <fcntl.h>
-#include <malloc.h>
 #include <stdatomic.h>
 #include <stdio.h>
 
@@ -9,14 +8,13 @@
 #include "tests/support/test.h"
 
 enum { BATCH_RECORDS = 50, BATCH_BYTES = 5000, ROUNDS = 60, ROUND_BATCHES = 80, LIMIT = 100 };
-enum { FDS_MAX = 1024, BACKLOG_READ_BYTES = 10 * 1024 * 1024 };
+enum { FDS_MAX = 1024 };
 
 static struct {
     atomic_ulong opens, reads, bytes, list_writes;
     atomic_int list_fd; /* the list of extents that was last opened for writing */
     atomic_bool is_segment[FDS_MAX];
     atomic_ulong segment_writes;
-    atomic_ulong capacity, growths; /* of the buffer of one read */
 } counted;
 
 static int open_counted(void *context, const char *path, int flags)
@@ -43,15 +41,6 @@ static ssize_t read_counted(void *context, int fd, void *to, size_t size, uint64
     return got;
 }
 
-/* For one read of an open segment, whose calls fill the buffer from its start. */
-static ssize_t read_watching_buffer(void *context, int fd, void *to, size_t size, uint64_t at)
-{
-    size_t capacity = malloc_usable_size((uint8_t *)to - counted.bytes);
-    counted.growths += capacity > counted.capacity ? 1 : 0;
-    counted.capacity = capacity;
-    return read_counted(context, fd, to, size, at);
-}
-
 static ssize_t write_counted(void *context, int fd, const struct iovec *from, int count,
                              uint64_t at)
 {
@@ -73,24 +62,6 @@ static void read_pages(struct store_fixture *f, uint64_t *offset, uint32_t pages
         assert_int_equal(fixture_read(f, &read), STATUS_OK);
         buf_release(&read.data);
     }
-}
-
-/* It goes on where a short read has ended, so that it needs no search. */
-static void print_growths(struct store_fixture *f, struct disk *disk)
-{
-    struct log_read read = {
-        .log = store_find_shard(f->store, 1), .end = UINT64_MAX, .max_bytes = BATCH_BYTES};
-    assert_int_equal(fixture_read(f, &read), STATUS_OK);
-    buf_release(&read.data);
-    read.offset = read.next;
-    read.max_bytes = BACKLOG_READ_BYTES;
-    counted.bytes = 0;
-    disk->read = read_watching_buffer;
-    assert_int_equal(fixture_read(f, &read), STATUS_OK);
-    disk->read = read_counted;
-    assert_true(read.data.size > BACKLOG_READ_BYTES / 2);
-    buf_release(&read.data);
-    (void)printf("file-buffer-growths %lu\n", (unsigned long)counted.growths);
 }
 
 /* As PutRecords calls of 500 small records leave them, in a ring and journal of the default sizes. */
@@ -150,7 +121,6 @@ void print_file_costs(void)
     read_pages(&f, &offset, 100);
     (void)printf("file-opens %lu\nfile-reads %lu\nfile-bytes %lu\n", (unsigned long)counted.opens,
                  (unsigned long)counted.reads, (unsigned long)counted.bytes);
-    print_growths(&f, &disk);
     fixture_close(&f);
     fixture_open(&f);
     assert_int_equal(store_sync(f.store, true), STATUS_OK);

@@ -67,24 +67,12 @@ static enum status data_fill(struct read_job *job, const struct segment_scan *sc
     return status;
 }
 
-/* How much is wanted from the batch `h` on, if those behind it are like it; at most `most`. */
-static size_t bytes_ahead(const struct read_job *job, const struct batch_header *h, uint64_t most)
+/* How much to read from the batch `h` on, if those behind it are like it. */
+static size_t step_bytes(const struct read_job *job, const struct batch_header *h)
 {
-    uint64_t offsets = min_u64(job->enough - min_u64(h->base_offset, job->enough), UINT32_MAX);
+    uint64_t offsets = min_u64(job->enough - min_u64(h->base_offset, job->enough), READ_STEP_BYTES);
     uint64_t batches = (offsets + h->count - 1) / h->count;
-    return (size_t)min_u64(batches * batch_bytes(h), most);
-}
-
-/* Room for the rest of the read, from the batch `h` at `used` on. A buffer that only doubled would be
- * copied each time, into pages that the kernel must clear first. */
-static void reserve_rest(struct read_job *job, const struct segment_scan *scan, size_t used,
-                         const struct batch_header *h)
-{
-    uint64_t most = min_u64(job->max_bytes, scan->limit - scan->at);
-    size_t size = (size_t)min_u64(used + bytes_ahead(job, h, most), most);
-    if (size > job->data.size) {
-        status_ignore(buf_reserve(&job->data, size - job->data.size), "less may be enough");
-    }
+    return (size_t)min_u64(batches * batch_bytes(h), READ_STEP_BYTES);
 }
 
 /* The batch at `used` comes into job->data, with the header behind it; MORE: it is not wanted. What
@@ -106,11 +94,8 @@ static enum status load_batch(struct read_job *job, const struct segment_scan *s
         (used > 0 && (end > job->max_bytes || h->base_offset >= job->enough))) {
         return STATUS_MORE;
     }
-    if (want + READ_STEP_BYTES > job->data.capacity) {
-        reserve_rest(job, scan, used, h);
-    }
     if (want > job->data.size) {
-        size_t ahead = used + bytes_ahead(job, h, READ_STEP_BYTES);
+        size_t ahead = used + step_bytes(job, h);
         ahead = ahead < job->max_bytes ? ahead : job->max_bytes;
         status = data_fill(job, scan, want > ahead ? want : ahead);
     }
