@@ -25,7 +25,6 @@ static void shard_is_gone(struct shards *set, struct shard *shard)
     }
 }
 
-/* One SYNCED for each shard, however many of its records the sync covered. */
 static void prefetch_synced(const struct shards *set)
 {
     struct shard *shards[SHARDS_PREFETCH_MAX];
@@ -37,6 +36,7 @@ static void prefetch_synced(const struct shards *set)
     shards_prefetch(shards, count, SHARD_STEPS);
 }
 
+/* One SYNCED for each shard, however many of its records the sync covered. */
 void syncs_done(struct shards *set, uint64_t lsn)
 {
     while (set->sync_ring.count > 0 && set->syncs[set->sync_ring.first].lsn <= lsn) {
