@@ -67,10 +67,11 @@ void archive_keep_breaks(struct controller *c, struct breaks *found)
 void standby_limit_breaks(struct controller *c, struct breaks *found)
 {
     if (standby_will_limit_writes(c)) {
-        breaks_add(found, "archive", watch_settings(c->watch)->archive->target,
-                   "the cluster has a standby, so it will refuse writes after 5 minutes without "
-                   "its store, in case the standby has taken over. To prevent that, run weirctl "
-                   "archive set --max-behind off after finishing");
+        breaks_add(
+            found, "archive", watch_settings(c->watch)->archive->target,
+            "the cluster has a standby, so it will refuse writes after 5 minutes (or five "
+            "times its lag, if that is longer) without its store, in case the standby has taken "
+            "over. To prevent that, run weirctl archive set --max-behind off after finishing");
     }
 }
 
