@@ -120,7 +120,7 @@ weir_test_needs(apps/delivery/format LINK delivery_format z)
 weir_test_needs(apps/delivery/parquet LINK delivery_record)
 weir_test_needs(apps/topics/push LINK topics_push http SOURCES ${certificates})
 weir_test_needs(apps/delivery/running/lane WRAP weir_lease_shard_number lease_get_memo)
-weir_test_needs(apps/delivery/server/reconcile WRAP weir_define weir_definitions_free)
+weir_test_needs(apps/delivery/server/reconcile WRAP admin_has_version_9_cached weir_define weir_definitions_free)
 weir_test_needs(apps/topics/server/counts WRAP net_now_ms)
 weir_test_needs(apps/worker/watch WRAP weir_define weir_definitions_free worker_repeat)
 # The core once more, with the rules that the search takes out.

@@ -583,13 +583,18 @@ TEST(an_update_that_leaves_times_alone_changes_nothing)
     assert_int_equal(w->handover.rewind_ms, 0);
 }
 
-TEST(a_second_event_time_has_a_warning_unless_it_comes_from_the_first)
+TEST(a_second_event_time_is_marked_unless_it_comes_from_the_first)
 {
     const char *again = "SELECT TO_TIMESTAMP(id) AS ROWTIME, id FROM s";
     const struct text texts[] = {{ARRIVAL, again}, {WITHIN(2), STARTS(5)}, {WITHIN(2), again}};
     for (size_t i = 0; i < 3; i++) {
         struct plan *plan = plan_of(texts[i]);
-        assert_int_equal(plan->warnings.count, i == 2);
+        size_t marked = 0;
+        for (size_t k = 0; k < plan->operator_count; k++) {
+            marked += plan->operators[k]->is_second_clock;
+        }
+        assert_int_equal(marked, i == 2);
+        assert_int_equal(plan->warnings.count, 0);
         plan_free(plan);
     }
 }

@@ -43,6 +43,17 @@ enum weir_status __wrap_weir_define(struct weir_client *client,
     return WEIR_OK;
 }
 
+enum weir_status __wrap_admin_has_version_9_cached(struct weir_client *client, uint32_t timeout_ms,
+                                                   bool *out);
+enum weir_status __wrap_admin_has_version_9_cached(struct weir_client *client, uint32_t timeout_ms,
+                                                   bool *out)
+{
+    (void)client;
+    (void)timeout_ms;
+    *out = true;
+    return WEIR_OK;
+}
+
 static void is_asked_once_more(enum weir_define call, const char *kind)
 {
     struct worker_process process = {0};
