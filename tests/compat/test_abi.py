@@ -70,11 +70,12 @@ def test_new_members_follow_the_released_ones(released):
 def test_the_tests_of_the_release_pass(released, own_cluster, own_admin, bin_dir, tmp_path):
     """They call every public function, and are compiled with the release's headers only."""
     library, program = pathlib.Path(bin_dir).parent / "lib", tmp_path / "tests"
-    racy = released / "tests/library/streams.c"  # it archives plaintext, which is rejected once the broker has reported it
-    racy.write_text(racy.read_text().replace(".local_s = 7200}", ".local_s = 7200, .allow_clear = true}"))
     sources = [path for path in released.glob("tests/library/*.c") if path.name != "host.c"]  # that is another program
     output("cc", "-w", "-D_GNU_SOURCE", "-I.", "-Iclient/include", "-o", program, *sources, "tests/support/test.c",
            "base/check.c", "base/status.c", library / "libweir.so.0", f"-Wl,-rpath,{library}", "-lcmocka", cwd=released)
     own_admin.sns.create_topic(Name="news")
     own_cluster.run("weirctl", "delivery", "target", "create", "store", "--folder", str(tmp_path))
+    # A listed break: a new archive needs a recovery key, which the release's programs cannot give.
+    own_cluster.run("weirctl", "archive", "key", "create", str(tmp_path / "recovery.key"))
+    own_cluster.run("weirctl", "archive", "set", "--target", "store", "--no-all", "--recovery-key", str(tmp_path / "recovery.key"))
     own_cluster.run(os.fspath(program))

@@ -19,7 +19,9 @@ SETTINGS = ["limit-operations=off", "limit-write-bytes=0", "limit-read-bytes=0",
 MB = 1_000_000
 SMALL_CALLS = 10
 
-pytestmark = pytest.mark.site(settings=[*SETTINGS, "kinesis-local-reads=false"])  # reads are to cross the links
+FORWARDING = [*SETTINGS, "kinesis-local-reads=false"]  # reads are to cross the links
+
+pytestmark = pytest.mark.site(settings=FORWARDING)
 
 
 def create_at(site, stream, leader):
@@ -105,11 +107,11 @@ def check_copies_hold_up_nothing(site):
     site.wait_safe()
 
 
-@pytest.mark.parametrize("site_options", [{}, {"disks": 2, "settings": [*SETTINGS, "loops=2"]}], ids=["one_loop", "two_loops"])
+@pytest.mark.parametrize("site_options", [{}, {"disks": 2, "settings": [*FORWARDING, "loops=2"]}], ids=["one_loop", "two_loops"])
 def test_a_forwarded_read_holds_up_nothing(bin_dir, site_options):
     if not enter_namespaces():
         pytest.skip("needs root to make network namespaces")
-    with running_site(bin_dir, **{"settings": SETTINGS, **site_options}) as site:
+    with running_site(bin_dir, **{"settings": FORWARDING, **site_options}) as site:
         check_reads_hold_up_nothing(site)
 
 

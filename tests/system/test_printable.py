@@ -148,12 +148,16 @@ def test_errors_show_arguments_escaped(cluster, tmp_path):
 @pytest.mark.usefixtures("poisoned")
 def test_programs_get_the_text_as_it_was_given(cluster):
     assert set(TEXTS) <= {row["application"] for row in cluster.json("weir", "app", "list")["applications"]}
-    assert json.dumps(CONTROLS)[1:-1] in cluster.run("weir", "health", "--json", check=False).stdout
+    findings = json.loads(cluster.run("weir", "health", "--json", check=False).stdout)["findings"]
+    assert any(CONTROLS.splitlines()[0] in finding["what"] for finding in findings)  # a reason has one line
     piped = subprocess.run(["weir", "get", "plain"], env=cluster.env, capture_output=True, check=True).stdout
     assert piped == "".join(text + "\n" for text in TEXTS).encode()
 
 
 @pytest.mark.usefixtures("poisoned")
-def test_logs_have_no_forged_line(cluster):
+def test_logs_have_no_forged_line(cluster, tmp_path):
+    cluster.run("weir", "delivery", "target", "create", "missing", "--folder", str(tmp_path / BEYOND_ASCII))
+    cluster.run("weir", "delivery", "create", "missing", "--stream", "plain", "--target", "missing", "--interval", "0ms", "--from", "trim-horizon")
+    wait_for("the worker logs the folder", 60, lambda: "evil" in cluster.log("delivery-1"))
     texts = [cluster.log(name) for name in cluster.names() + cluster.workers("delivery") + cluster.workers("analyst")]
-    assert any("evil" in text for text in texts) and not any(map(forgery, texts))
+    assert not any(map(forgery, texts))
