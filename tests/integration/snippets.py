@@ -67,7 +67,7 @@ while read -r line <&3; do
 done 3<typed
 kill $!; wait"""
 KAFKA, DETAILS = "docs/using/kafka.md", "docs/using/record-details.md"
-WITH_KAFKA = KAFKA, DETAILS  # their clusters have Kafka's ports
+WITH_KAFKA = KAFKA, DETAILS, "docs/reference/kafka.md"  # their clusters have Kafka's ports, also for the last release's pages
 QUERY = """cat >app.sql <<'END'
 CREATE INPUT trades ("ticker" VARCHAR(8), "price" DOUBLE) FROM STREAM 'trades' FORMAT JSON;
 CREATE REFERENCE TABLE companies ("ticker" VARCHAR(8), "name" VARCHAR(32)) FROM FILE 'companies.csv' FORMAT CSV;
