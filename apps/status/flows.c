@@ -77,10 +77,13 @@ static bool is_group_in_step(const Weir__Flow *flow)
            flow->oldest_ms < flow->retention_ms / 10;
 }
 
-/* Rejected records are kept, and are reported for weeks: by themselves they come last. */
+/* Losses and what will soon be one come first. Rejected records are kept, and are reported for weeks:
+ * by themselves they come last. */
 static int urgency(const Weir__Flow *flow)
 {
-    return flow_is_dropping(flow) || flow->has_full_store || flow->has_wrong_table ? FLOW_STATES
+    return flow_is_dropping(flow) || flow->has_full_store || flow_state(flow) == FLOW_EXPIRING
+               ? FLOW_STATES + 1
+           : flow->has_wrong_table  ? FLOW_STATES
            : flow_has_finding(flow) ? (int)flow_state(flow)
                                     : -1;
 }

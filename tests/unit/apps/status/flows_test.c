@@ -113,6 +113,14 @@ TEST(rejected_records_of_many_flows_do_not_hide_one_that_fails)
     assert_non_null(strstr(judge.finding[0].what, "is failing"));
     assert_int_equal(judge.count, 16);
     assert_int_equal(judge.left_out, COUNT - 16);
+
+    for (size_t i = 0; i < COUNT - 1; i++) {
+        flow[i].has_wrong_table = true;
+    }
+    flow[COUNT - 1].oldest_ms = 23 * HOUR_MS;
+    judge.count = 0;
+    judge_flows(&judge, &all, NULL);
+    assert_string_equal(judge.finding[0].code, "records_expiring");
 }
 
 TEST(a_problem_takes_the_place_of_a_warning_in_a_full_list)
