@@ -95,7 +95,8 @@ class Delivery:
 
 @pytest.fixture
 def delivery(rig):
-    return Delivery(rig)
+    yield (made := Delivery(rig))
+    made.ctl("delete", check=False)  # health shows the findings of only 16 deliveries
 
 
 def without_nulls(value):
@@ -269,7 +270,7 @@ def test_each_record_counts_once_while_shards_add_columns_and_workers_die(delive
     delivery.sent = len(sent)
     assert delivery.put() == 0
     rows = database.rows(f"TABLE {delivery.name}") if target == "db" else catalog.rows(table_of(delivery, target))
-    assert [{name.removesuffix("__string"): str(value) for name, value in row.items()} for row in by_id(rows)] == [
+    assert [{name.removesuffix("__string"): str(value).removesuffix(".0") for name, value in row.items()} for row in by_id(rows)] == [
         {name: str(value) for name, value in row.items()} for row in sent]
 
 

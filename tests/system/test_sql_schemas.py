@@ -181,7 +181,7 @@ def test_a_renamed_field_of_a_key_still_deletes(sql, registry):
     topic = sql.topic((old + avro(1), value + avro(10)), (new + avro(2), value + avro(20)), (new + avro(1), None))
     formats = "'key.format' = 'avro-confluent', 'value.format' = 'avro-confluent'"
     table = flink(topic, "id BIGINT, v INT, PRIMARY KEY (id) NOT ENFORCED", formats, "upsert-kafka")
-    assert sql.rows(table + "SELECT SUM(v) FROM t") == [(10,), (30,), (20,)]
+    assert sql.rows(table + "SELECT SUM(v) FROM t EMIT CHANGES") == [(10,), (30,), (20,)]
 
 
 @pytest.mark.main
