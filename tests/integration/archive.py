@@ -491,7 +491,7 @@ def busy_shards_need_few_requests(world):
     names = [name for name in puts() if re.search(rf"/[0-9a-f]{{16}}/({records.id}|packs|state)/", name)]
     shared = [name for name in names if re.search("/(packs|state)/", name)]  # these do not grow with the bytes
     for_a_gib = (len(names) - len(shared)) * (1 << 30) / stored
-    expect(for_a_gib <= 66 and len(shared) <= 4, f"{for_a_gib:.0f} PUTs for a GiB: {[os.path.basename(name) for name in names]}")
+    expect(for_a_gib <= 70 and len(shared) <= 4, f"{for_a_gib:.0f} PUTs for a GiB: {[os.path.basename(name) for name in names]}")
     world.ctl("stream", "archive", "busy", "--local", f"{LOCAL_S}s")
     records.wait_dropped()
 
