@@ -30,7 +30,8 @@ enum {
     REPEATS_MAX = 4,
     REPEAT_MS = 50, /* before the first; it doubles */
     PART_BYTES = 8 * 1024 * 1024,
-    WHOLE_MAX = 4 * PART_BYTES, /* beyond, an object goes in parts */
+    /* Beyond, an object goes in parts. The archive's have up to 32 MiB before their encryption. */
+    WHOLE_MAX = 4 * PART_BYTES + 256 * 1024,
 };
 
 /* ---- the request ---- */

@@ -487,11 +487,13 @@ def busy_shards_need_few_requests(world):
     puts = counting_puts(world, "1h")
     for _ in range(9):
         records.put(600)
-    stored = archive.wait("eight pieces are stored", lambda: (status := records.status())["pieces"] >= 8 and status["bytes"], 120)
+    archive.wait("eight pieces are stored", lambda: records.status()["pieces"] >= 8, 120)
     names = [name for name in puts() if re.search(rf"/[0-9a-f]{{16}}/({records.id}|packs|state)/", name)]
+    stored = sum(size for name, size in world.store.sizes(PREFIX).items() if name.endswith(".piece") and any(name in put for put in names))
     shared = [name for name in names if re.search("/(packs|state)/", name)]  # these do not grow with the bytes
     for_a_gib = (len(names) - len(shared)) * (1 << 30) / stored
-    expect(for_a_gib <= 70 and len(shared) <= 4, f"{for_a_gib:.0f} PUTs for a GiB: {[os.path.basename(name) for name in names]}")
+    # Two for each 32 MiB, but the first piece may be small, and the last one's head may be missing.
+    expect(len(names) - len(shared) <= 2 * (stored / (32 << 20) + 1.1) and len(shared) <= 4, f"{for_a_gib:.0f} PUTs for a GiB: {[os.path.basename(name) for name in names]}")
     world.ctl("stream", "archive", "busy", "--local", f"{LOCAL_S}s")
     records.wait_dropped()
 
