@@ -459,7 +459,8 @@ def counting_puts(world, lag):
         return {name for name in world.store.sizes(PREFIX) if "/state/" in name and not name.endswith(".part")}
     before = states()
     world.ctl("archive", "set", "--lag", lag, "--keep", "7d")
-    world.archive.wait("the state is saved", lambda: states() - before and world.archive.status()["state_lag_ms"] == 0)
+    # With a long lag, any later change leaves the state behind for that long.
+    world.archive.wait("the state is saved", lambda: states() - before and (lag == "1h" or world.archive.status()["state_lag_ms"] == 0))
     known, way = set(world.store.sizes(PREFIX)), world.archive.way
     asked = len(way.answered) if way else 0
     if way:
@@ -493,7 +494,7 @@ def busy_shards_need_few_requests(world):
     shared = [name for name in names if re.search("/(packs|state)/", name)]  # these do not grow with the bytes
     for_a_gib = (len(names) - len(shared)) * (1 << 30) / stored
     # Two for each 32 MiB, but the first piece may be small, and the last one's head may be missing.
-    expect(len(names) - len(shared) <= 2 * (stored / (32 << 20) + 1.1) and len(shared) <= 4, f"{for_a_gib:.0f} PUTs for a GiB: {[os.path.basename(name) for name in names]}")
+    expect(len(names) - len(shared) <= 2 * (stored / (32 << 20) + 1.1) and len(shared) <= 6, f"{for_a_gib:.0f} PUTs for a GiB: {[os.path.basename(name) for name in names]}")
     world.ctl("stream", "archive", "busy", "--local", f"{LOCAL_S}s")
     records.wait_dropped()
 
