@@ -64,7 +64,7 @@ def test_unreadable_and_failing_records_are_kept_and_retried_once(cluster, name)
     assert sorted((json.loads(record["data"])["id"], record["code"]) for record in records) == [
         (n, "COERCION" if n % 10 == 3 else "DIVIDE_BY_ZERO") for n in range(100) if n % 10 in (3, 7)]
     expect_as_in_source(cluster, name, records)
-    assert "rejected 20 records" in poll("a finding", 60, lambda: finding(cluster, "flow_rejecting", name))["what"]
+    poll("health counts them all", 60, lambda: "rejected 20 records" in (finding(cluster, "flow_rejecting", name) or {}).get("what", ""))
     shown = cluster.run("weirctl", "health", check=False).stdout + cluster.run("weirctl", "sql", "describe", name, "--json").stdout
     assert SECRET not in shown + cluster.run("weirctl", "events").stdout + cluster.log("analyst-1") + cluster.log("controller-1")
 
