@@ -494,7 +494,8 @@ def busy_shards_need_few_requests(world):
     shared = [name for name in names if re.search("/(packs|state)/", name)]  # these do not grow with the bytes
     for_a_gib = (len(names) - len(shared)) * (1 << 30) / stored
     # Two for each 32 MiB, but the first piece may be small, and the last one's head may be missing.
-    expect(len(names) - len(shared) <= 2 * (stored / (32 << 20) + 1.1) and len(shared) <= 6, f"{for_a_gib:.0f} PUTs for a GiB: {[os.path.basename(name) for name in names]}")
+    expect(len(names) - len(shared) <= 2 * (stored / (32 << 20) + 1.1) and len(shared) <= 6,
+           f"{for_a_gib:.0f} PUTs for a GiB: {[os.path.basename(name) for name in names]}")
     world.ctl("stream", "archive", "busy", "--local", f"{LOCAL_S}s")
     records.wait_dropped()
 
