@@ -209,6 +209,12 @@ void handle_archive_control(struct controller *c, struct session_call *call,
     if (undo_queue(c, call, in)) {
         return;
     }
+    char why[GATE_TEXT_BYTES];
+    if (in->settings != NULL && in->settings->max_behind_ms == ARCHIVE_MAX_BEHIND_AUTO &&
+        command_is_held_back(c, COMMAND_VERSION_9, why)) {
+        session_reply_error(call, STATUS_UNSUPPORTED, NULL, "--max-behind auto: %s", why);
+        return;
+    }
     if (in->recovery != NULL) {
         in->recovery->is_stream = in->recovery->is_queue = false;
     }

@@ -160,6 +160,7 @@ def test_an_upgrade_covers_all_but_exceptions_and_its_first_upload_stops_no_writ
         line, = pathlib.Path(archive.store.path).glob(f"{PREFIX}/*/{archive.status()['line']}")
         (obstacle := line / str(cluster.json("weirctl", "stream", "describe", "plain")["id"])).touch()  # so its pieces cannot be written
         cluster.run("weir", "put", "plain", stdin="".join(f"{os.urandom(500).hex()}\n" for _ in range(12000)))
+        assert "upgrade finish" in ctl(cluster, "archive set --max-behind auto", check=False).stderr
         ctl(cluster, "archive set --max-behind 8s")
         cluster.finish_upgrade()
         archive.wait("the first upload is late", lambda: streams(archive).get("plain", {}).get("lag_ms", 0) > 60000, 120)
