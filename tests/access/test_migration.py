@@ -78,6 +78,22 @@ def redrive():
     return {"RedrivePolicy": json.dumps({"deadLetterTargetArn": f"arn:aws:sqs:us-east-1:{ACCOUNT}:dead", "maxReceiveCount": 1})}
 
 
+def test_iam_check_names_grants_that_list_other_teams(old):
+    def named():
+        return set(re.findall(r"policy (\S+=\S+)", old.ctl("iam check", check=False).stdout))
+
+    user, grants = old.admin.user(), ["team blue", "manage-queue dead", "manage-topic news", "manage-queue *"]
+    old.cluster.run("weirctl", "team", "set", "blue", "--prefix", "blue-")
+    for grant in grants:
+        old.cluster.run(f"{programs_of(RELEASE)}/weirctl", "iam", "allow", user.name, *grant.split())
+    old.roll()
+    old.finish()
+    assert named() == {"team=blue", "manage-queue=dead", "manage-topic=news"}
+    for grant in grants:
+        old.ctl(f"iam allow {user.name} {grant}")
+    assert not named()
+
+
 def test_what_ran_goes_on_and_nobody_gains(old):
     admin, cluster = old.admin, old.cluster
     default, idle, guest = old.key("default"), admin.user(), admin.user()

@@ -130,6 +130,23 @@ static void check_old_status(struct checking *c, const Weir__RightsDocument *doc
     }
 }
 
+/* Up to 1.3, these verbs listed all queues or topics, whatever the name. "+" stands for the name "*". */
+static void check_old_lists(struct checking *c, const Weir__RightsDocument *document)
+{
+    static const char *const names[] = {"team=", "manage-queue=", "manage-topic="};
+    bool has_lists = strstr(document->text, "\"sqs:ListQueues\"") != NULL ||
+                     strstr(document->text, "\"sns:ListTopics\"") != NULL;
+    for (size_t i = 0; has_lists && i < sizeof(names) / sizeof(*names); i++) {
+        size_t length = strlen(names[i]);
+        if (strncmp(document->name, names[i], length) == 0 &&
+            strcmp(document->name + length, "+") != 0) {
+            tell(
+                c, "",
+                "an earlier release wrote this policy: it lists the queues or topics of all teams. Run the same `weirctl iam allow` again");
+        }
+    }
+}
+
 static void check_implied(struct checking *c, const Weir__RightsRow *row,
                           const Weir__RightsDocument *document)
 {
@@ -178,6 +195,7 @@ static void check_row(struct checking *c, const Weir__RightsRow *row)
         check_old_reading(c, row->documents[i]);
         check_old_keys(c, row->documents[i]);
         check_old_status(c, row->documents[i]);
+        check_old_lists(c, row->documents[i]);
         check_implied(c, row, row->documents[i]);
     }
     check_earlier_certificates(c, row);
