@@ -51,7 +51,13 @@ class Fleet:
 
     def wait_read(self, worker):
         wanted = set(range(self.feeder.count))
-        worker.wait("every line has come", lambda: all(wanted <= set(self.came(mode)) for mode in MODES))
+        try:
+            worker.wait("every line has come", lambda: all(wanted <= set(self.came(mode)) for mode in MODES))
+        except Exception:
+            for mode in MODES:
+                events = [" ".join(line[1:3]) for line in worker.said if line[0] == mode and line[1] not in ("record", "checkpoint")]
+                print(f"{mode}: {len(wanted - set(self.came(mode)))} of {len(wanted)} lines are missing; the worker said {events}")
+            raise
 
     def restart(self, name):
         self.cluster.local("kill", name)
