@@ -224,7 +224,7 @@ static void add_sql_break(struct controller *c, const Weir__Definition *row, str
     } else if (verdict == VERDICT_CHANGES) {
         breaks_add(
             found, "SQL application", row->name, "%s",
-            "it keeps its state, and its new rows may differ: see \"Corrections of SQL\" in the upgrade notes");
+            "its state is kept or rebuilt, and its new rows may differ: see \"Corrections of SQL\" in the upgrade notes");
     } else if (verdict == VERDICT_UNKNOWN && sql_rules_are_old(c, row->name, &arena)) {
         breaks_add(
             found, "SQL application", row->name, "%s",
