@@ -40,8 +40,14 @@ class Costs:
         return self.measured.get(step.name) or Cost(max(1, step.budget), step.budget / (2 if waits else 1), UNMEASURED_MIB)
 
     def cores(self, step: Step, of: int) -> float:
-        """A parallel step reserves a part of the machine's cores, and takes whatever the others leave."""
-        return of if step.runs_alone else of / 4 if step.kind == "parallel" else max(0.15, self.of(step).cpu_seconds / self.of(step).seconds)
+        """A parallel step reserves a part of the machine's cores, and takes whatever the others leave.
+
+        A step that took 1,000 s on a busy machine, for 400 s of CPU and with a budget of 400 s, needs a whole core. If it counted as 0.4,
+        more steps would start beside it next time, and each recorded run would overload the machine further."""
+        if step.runs_alone or step.kind == "parallel":
+            return of if step.runs_alone else of / 4
+        cost = self.of(step)
+        return max(0.15, cost.cpu_seconds / min(cost.seconds, max(1, step.budget)))
 
     def fits(self, step: Step, running: list[Step], machine: Machine) -> bool:
         """While any CPU is free, a busy step fits as well as a waiting one: else the waiting ones would keep it back until the end."""
@@ -55,7 +61,8 @@ class Costs:
 
     def load(self, step: Step, cores: int) -> float:
         """The seconds for which the step occupies cores, added up over the cores."""
-        return self.of(step).seconds * (cores if step.kind == "parallel" else self.cores(step, cores))
+        cost = self.of(step)
+        return cost.seconds * cores if step.runs_alone or step.kind == "parallel" else max(0.15 * cost.seconds, cost.cpu_seconds)
 
     def within(self, seconds: float, tests: list[Step], known: list[Step], cores: int, was_prepared: Callable[[Step], bool]) -> list[Step]:
         """The tests, in their order, that are expected to end within `seconds`, together with the setup and builds that they need.

@@ -296,7 +296,7 @@ def test_a_repository_that_git_cannot_read_is_like_a_source_archive(run, tmp_pat
 
 
 def test_steps_run_together_as_far_as_they_fit(tmp_path):
-    idle, busy, large, serial, parallel = table.parse("\n".join(f"{name} | full | 1 | {kind} | - | - | true" for name, kind in (
+    idle, busy, large, serial, parallel = table.parse("\n".join(f"{name} | full | 100 | {kind} | - | - | true" for name, kind in (
         ("idle", "process"), ("busy", "process"), ("large", "process"), ("serial", "serial"), ("parallel", "parallel")))).steps
     costs, small = Costs(tmp_path), Machine(cores=2, mib=1000)
     costs.measured = {"idle": Cost(100, 25, 10), "parallel": Cost(100, 200, 10), "busy": Cost(100, 300, 10), "large": Cost(100, 10, 600)}
@@ -307,6 +307,8 @@ def test_steps_run_together_as_far_as_they_fit(tmp_path):
     assert costs.fits(busy, [idle], small) and not costs.fits(serial, [idle], small)
     assert not costs.fits(large, [large], small)
     assert not costs.fits(idle, [serial], Machine(64, 10**6))
+    costs.measured["idle"] = Cost(400, 100, 10)  # measured on a busy machine
+    assert costs.fits(idle, [idle], small) and not costs.fits(idle, [idle] * 2, small)
 
 
 def test_a_larger_machine_runs_more_steps_at_a_time(tmp_path):
