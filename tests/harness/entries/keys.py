@@ -86,6 +86,8 @@ def replace_authority(s):
     s.site.issue("admin")
     distribute(new, old)
     distribute(new)
+    if "archived" in s.flows:
+        s.ctl("archive", "set", "--ca-dir", str(s.site.certs))
     _reconnect(s)
 
 
