@@ -101,8 +101,8 @@ def archived(s):
     s.site.create("archived", 2)
     s.ctl("stream", "archive", "archived", "--local", "5s", "--allow-clear")
     kinesis_stream(s, "archived")
-    s.flows["archived"].health = ("archive/",)  # its old records are only in the store
-    flow = s.flow("archive", s.sources["archived"], AT_LEAST_ONCE, ["archive/"])
+    s.flows["archived"].health = ("archive",)  # its old records are only in the store
+    flow = s.flow("archive", s.sources["archived"], AT_LEAST_ONCE, ["archive"])
     items_of = functools.cache(lambda name, body: ARCHIVED.findall(plaintext(s.site, name, body)))
     s.repeat("archive", lambda: flow.replace({item for one in s.store.named_bodies("cold").items() for item in items_of(*one)}), only_when_watched=True)
 
