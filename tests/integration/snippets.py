@@ -260,8 +260,8 @@ OTHERS = {
     ("docs/operating/single-sign-on.md", "oidc-issuer"): "the console's configuration: tests/browser/sign_on.py",
     ("docs/operating/iam.md", "weirctl iam denied"): "tells what somebody has done for days: tests/integration/iam.py",
 }
-# These show an output, but need a second cluster. tests/system/test_site.py and test_edge.py type them.
-TYPED_ELSEWHERE = [("docs/using/schemas.md", "weirctl delivery schema infer"),
+# These show an output, but need a second cluster or more time. tests/system/test_site.py, test_edge.py and test_erasure_guide.py type them.
+TYPED_ELSEWHERE = [("docs/using/schemas.md", "weirctl delivery schema infer"), ("docs/using/erasure.md", "echo 17"), ("docs/using/erasure.md", "grep"),
                    ("docs/operating/archive.md", "weirctl site lost"), ("docs/using/edge.md", "weir get all-readings")]
 
 
