@@ -342,6 +342,27 @@ def test_a_restore_waits_for_a_withheld_pack(start):
     assert read(records) == list(range(100))
 
 
+@pytest.mark.parametrize("is_put_back", [True, False], ids=["put back", "deleted"])
+def test_a_restore_waits_for_a_pack_whose_beginning_is_damaged(start, is_put_back):
+    archive = start()
+    records = archive.create("s", local="24h")
+    records.put(1)
+    wait_safe(archive)
+    lose(archive.cluster)()
+    name, = holders(records, 0, "/packs/")
+    whole = archive.store.read(name)
+    archive.store.write(name, whole[:100] + bytes(8) + whole[108:])
+    fetch_state(archive)
+    archive.cluster.local("restore", "--state", state_of(archive))
+    archive.wait("health names it", lambda: f"{os.path.basename(name)} is damaged" in str(archive.findings()))
+    if is_put_back:
+        archive.store.write(name, whole)
+    else:
+        archive.store.delete(name)
+    wait_restored(archive)
+    assert read(records) == [0] * is_put_back
+
+
 @pytest.mark.s3
 def test_an_undo_passes_withheld_packs_and_takes_them_back(start):
     archive = start()

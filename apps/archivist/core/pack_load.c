@@ -195,6 +195,13 @@ static enum status add_fragments(struct loading *loading, const struct listed_pa
     return STATUS_OK;
 }
 
+/* `status` is that of pack_read_directory(). Damage takes a whole chunk of an encrypted pack, and so
+ * with the directory also batches of which nothing else tells. */
+static bool has_lost_batches(const char *name, enum status status)
+{
+    return status == STATUS_CORRUPT && archive_name_cipher(name) == ARCHIVE_ENCRYPTED;
+}
+
 /* *out_is_sound: its directory could be read. */
 static enum status load_pack(struct loading *loading, const struct listed_pack *pack,
                              bool *out_is_sound)
@@ -206,8 +213,11 @@ static enum status load_pack(struct loading *loading, const struct listed_pack *
     AUTO(buf_release) struct buf directory = {0};
     enum status status = pack_read_directory(job, name, &body, &directory);
     *out_is_sound = status == STATUS_OK;
+    bool has_sources =
+        pack + 1 < loading->listed + loading->count && is_replaced_by(pack + 1, pack);
+    bool is_incomplete = has_lost_batches(name, status) && !has_sources;
     status = status == STATUS_CORRUPT ? derive_directory(job, name, &directory) : status;
-    if (status == STATUS_DENIED && job_knows_line(job, pack->line) &&
+    if ((status == STATUS_DENIED || is_incomplete) && job_knows_line(job, pack->line) &&
         archive_name_time(name) > archive_name_time(withheld->text)) {
         *withheld = pack->ref.name;
     }
@@ -308,6 +318,9 @@ enum status packs_check_withheld(struct archive_job *job, const struct archive_p
                  packs->fragments[at].fragment.shard < row->shard);
     for (; at < packs->fragment_count && packs->fragments[at].fragment.shard == row->shard; at++) {
         const char *name = packs->packs[packs->fragments[at].pack].name.text;
+        if (strcmp(name, withheld) == 0) {
+            return STATUS_OK; /* its last batches there lie behind the damage */
+        }
         if (archive_name_line(name) == archive_name_line(withheld)) {
             newest_ms = max_u64(newest_ms, archive_name_time(name));
         }
@@ -316,9 +329,17 @@ enum status packs_check_withheld(struct archive_job *job, const struct archive_p
         (archive_name_time(withheld) + ROUND_MS_MAX < newest_ms && newest_ms <= job->view.now_ms)) {
         return STATUS_OK;
     }
+    AUTO(buf_release) struct buf body = {0};
     AUTO(buf_release) struct buf directory = {0};
-    enum status status = pack_get_directory(job, withheld, &directory);
-    return status == STATUS_OK || status == STATUS_NOT_FOUND
+    job->io->forget(job->io->context, withheld);
+    enum status status = pack_read_directory(job, withheld, &body, &directory);
+    if (has_lost_batches(withheld, status)) {
+        return error_set(&job->error, STATUS_DENIED,
+                         "the object %s is damaged: put it back, or delete it to go on without its "
+                         "records",
+                         withheld);
+    }
+    return status == STATUS_OK || job_is_damage(status)
                ? error_set(&job->error, STATUS_STALE, "the object %s is not withheld any more",
                            withheld)
                : status;

@@ -367,7 +367,9 @@ static void prefetch(void *context, const struct archive_block *block)
 
 static void forget(void *context, const char *name)
 {
-    cache_forget(((struct lane *)context)->worker->cache, name);
+    struct lane *lane = context;
+    cache_forget(lane->worker->cache, name);
+    lane->spool = NULL; /* others share it, so the rest of this job reads past it */
 }
 
 /* Readers retry, so a thread does not repeat itself. */

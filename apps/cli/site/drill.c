@@ -22,6 +22,7 @@
 
 enum { DRILL_FIRST_WINDOW_MS = 1000, DRILL_WINDOW_GROWTH = 16 };
 enum { DRILL_WORKERS_MS = 20000, DRILL_POLL_US = 250 * 1000, DRILL_CONNECT_MS = 3000 };
+enum { DRILL_STUCK_MS = 20000 };
 
 struct drill {
     struct program *program;
@@ -163,18 +164,37 @@ static bool drill_check_queues(struct drill *drill)
     return is_sound;
 }
 
-static bool shows_earlier_time(const Weir__ArchiveStatus *status, const void *context,
-                               struct error *progress)
+/* ---- the restore ---- */
+
+struct drill_start {
+    struct drill *drill;
+    bool is_earlier; /* it shows an earlier time */
+};
+
+/* All shards are restored, or the drill has failed because one waits for an object. */
+static bool drill_restore_has_ended(const Weir__ArchiveStatus *status, const void *context,
+                                    struct error *progress)
 {
+    static const Weir__SiteStart__Kind kind = START_KIND(DRILL);
+    const struct drill_start *start = context;
     const Weir__Site *site = status->site;
-    if (site != NULL && site->fence == SITE_FENCE(STANDBY) && site->next == NULL) {
+    for (size_t i = 0; site != NULL && site->fence == SITE_FENCE(DRILL) && i < status->n_workers;
+         i++) {
+        if (status->shards_restoring > 0 && status->workers[i]->failing_ms >= DRILL_STUCK_MS) {
+            (void)error_set(&start->drill->failure, STATUS_CORRUPT, "%s",
+                            status->workers[i]->error);
+            return true;
+        }
+    }
+    if (start->is_earlier && site != NULL && site->fence == SITE_FENCE(STANDBY) &&
+        site->next == NULL) {
         (void)error_set(
             progress, STATUS_NOT_FOUND,
             "the store has no state of that time that this site can open. If the "
             "cluster key was rotated since, add the former key to its cluster-key-file");
         return false;
     }
-    return site_is_restored(status, context, progress);
+    return site_is_restored(status, &kind, progress);
 }
 
 /* ---- protocols, workers and room ---- */
@@ -226,7 +246,6 @@ static bool drill_check_ports(struct drill *drill)
 
 int run_site_drill(struct program *program, const char *const *words)
 {
-    static const Weir__SiteStart__Kind kind = START_KIND(DRILL);
     struct drill drill = {.program = program, .result = WEIR__SITE_DRILL__INIT};
     Weir__SiteControl request = WEIR__SITE_CONTROL__INIT;
     struct values values = {.program = program};
@@ -236,13 +255,14 @@ int run_site_drill(struct program *program, const char *const *words)
                    "--at needs a time after 1970");
     int code = values_finish(&values);
     code = code == EXIT_CODE_OK ? site_control(program, &request) : code;
-    site_condition *has_begun = request.at_ms != 0 ? shows_earlier_time : site_is_restored;
-    code = code == EXIT_CODE_OK ? site_await(program, has_begun, &kind) : code;
+    const struct drill_start start = {&drill, request.at_ms != 0};
+    code = code == EXIT_CODE_OK ? site_await(program, drill_restore_has_ended, &start) : code;
     if (code != EXIT_CODE_OK) {
         return code;
     }
-    bool has_passed = drill_check_streams(&drill) && drill_check_queues(&drill) &&
-                      drill_check_services(&drill) && drill_check_ports(&drill);
+    bool has_passed = drill.failure.status == STATUS_OK && drill_check_streams(&drill) &&
+                      drill_check_queues(&drill) && drill_check_services(&drill) &&
+                      drill_check_ports(&drill);
     drill.result.failure = drill.failure.text;
     request.action = WEIR__SITE_CONTROL__ACTION__DRILLED;
     request.drill = &drill.result;

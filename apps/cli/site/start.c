@@ -120,9 +120,12 @@ bool site_is_restored(const Weir__ArchiveStatus *status, const void *context,
                         "another command has changed the site's role: see weirctl site status");
         return false;
     }
+    const char *cause = status->restore_error;
+    for (size_t i = 0; i < status->n_workers && cause[0] == '\0'; i++) {
+        cause = status->workers[i]->error;
+    }
     (void)error_set(progress, STATUS_BUSY, "%u shards are being restored%s%s",
-                    status->shards_restoring, status->restore_error[0] != '\0' ? ": " : "",
-                    status->restore_error);
+                    status->shards_restoring, cause[0] != '\0' ? ": " : "", cause);
     return status->shards_restoring == 0 &&
            (kind == START_KIND(DRILL) ||
             (site->number > site->began->claim_number && site->fence != SITE_FENCE(STARTING)));
