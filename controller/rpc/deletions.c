@@ -6,6 +6,7 @@
 
 #include "base/stream_name.h"
 #include "controller/active/archive/archive.h"
+#include "controller/context/fence.h"
 #include "controller/rpc/internal.h"
 
 enum {
@@ -92,7 +93,8 @@ void deletions_propose(struct controller *c, struct session_call *call, Weir__Co
 {
     const struct db_stream *stream = watch_stream_find(c->watch, name);
     const struct deletion_wait wait = deletion_wait_of(c, call);
-    if (!deletion_waits(c, stream, wait)) {
+    if (!deletion_waits(c, stream, wait) ||
+        fence_refusal(watch_settings(c->watch), command) != NULL) {
         c->node->deletions.proposed_ms = controller_now(c);
         command_for_call(c, call, command, weight, answer);
         return;
