@@ -233,12 +233,12 @@ def test_a_repaired_function_repeats_no_unpartitioned_object(delivery, rig, dire
 
 def test_a_target_that_becomes_an_iceberg_catalog_waits(delivery, rig):
     rig.ctl("target", "update", delivery.name, "--folder", str(rig.lake))
-    rig.deliver(delivery.name, [], "--target", delivery.name, "--through", f"{delivery.name}-f", "--table", "db.t", "--columns", "id int", *PARTITIONED)
+    rig.deliver(delivery.name, [], "--target", delivery.name, "--through", f"{delivery.name}-f", *PARTITIONED)
     rig.ctl("target", "update", delivery.name, "--iceberg", str(rig.lake))
     rig.kill_worker()  # the next one knows only the catalog
     rig.put(delivery.name, RECORDS)
-    rig.waits(delivery.name, "both a function and partition keys")
-    rig.ctl("update", delivery.name, "--partition", "", "--prefix", "")
+    rig.waits(delivery.name, "table")
+    rig.ctl("update", delivery.name, "--partition", "", "--prefix", "", "--table", "db.t", "--columns", "id int")
     wait_for("the commit", 60, lambda: json.loads(rig.ctl("describe", delivery.name, "--json").stdout)["counts"]["delivered"] == 2)
 
 

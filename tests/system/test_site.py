@@ -19,6 +19,7 @@ import pytest
 from archive_restore import Delivery, digests, fetch_state, lose, restore, restore_beside, wait_safe
 from archived import PREFIX, Archive, archived
 from botocore.exceptions import BotoCoreError, ClientError
+from harness.archive_cipher import plaintext
 from harness.base import FAKETIME
 from harness.clients import Administrator
 from harness.cluster import Cluster
@@ -398,7 +399,7 @@ def test_a_key_that_may_not_list_the_claims_still_archives(bin_dir):
         put(archive, "orders", "saved\n")
         wait_safe(archive)
         archive.wait_healthy()
-        assert denials and any(b"saved" in body for body in store.bodies("cold"))
+        assert denials and any(b"saved" in plaintext(cluster, *one) for one in store.named_bodies("cold").items())
         ctl(archive, "archive set --all --allow-clear")  # which relies on the claims
         archive.wait("the denial is shown", lambda: "403" in ctl(archive, "archive status").stdout)
 

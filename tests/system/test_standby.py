@@ -252,7 +252,6 @@ def test_a_takeover_survives_a_power_cut_at_each_stage(sites):
     assert {name[-16:] for name in sites.objects("^claims/")} == {sites.status(b)["line"]}
 
 
-@pytest.mark.cluster(standby={"controllers": 3, "brokers": 4})
 def test_a_primary_without_its_store_stops_because_it_has_a_standby(sites):
     def wait_limit(site, ms):
         sites.wait(site, f"the limit is {ms} ms", lambda: sites.status(site)["max_behind_ms"] == ms)
@@ -285,6 +284,7 @@ def test_a_primary_without_its_store_stops_because_it_has_a_standby(sites):
     assert sites.wait(a, "its loss is counted", lambda: a.json("weirctl", "site", "lost"))["records"] == 2
 
 
+@pytest.mark.cluster(standby={"controllers": 3, "brokers": 4})
 def test_processes_that_were_down_join_the_new_primary(sites):
     b, absent = sites.b, ("controller-1", "broker-4")
     fill(sites)
