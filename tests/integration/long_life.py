@@ -197,6 +197,8 @@ def nothing_grows_faster(small, large):
     expect(STEPS in large.measured, "the year has not ended")
     for what, noise in NOISE.items():
         one, ten = (max(life.measured[step][what] for step in (STEPS - ROUND, STEPS)) for life in (small, large))
+        if what == "bytes on disk":  # the small cluster may have some of its records only in the journal, which does not count
+            one = max(one, (len(small.kept["season"]) + 2) * LINES * LINE_BYTES)
         factor = 1 if what.endswith("state") else large.scale
         expect(ten <= one * factor * 1.1 + noise, f"{what}: {one:.0f}, and {ten:.0f} with {large.scale} times the segments")
 

@@ -105,7 +105,7 @@ def test_a_slow_subscriber_gets_each_message_once(bin_dir):
         wait_for("a request is under way", 30, lambda: bodies)
         sites.ctl(sites.a, "site switch b")
         sites.wait_role(sites.b, "primary")
-        Administrator(sites.b).sns.publish(TopicArn=topic, Message="6")
+        sites.b.run("weir", "topic", "publish", "news", stdin="6\n")  # unlike boto3, it retries until the brokers are back
         wait_for("all messages arrive", 90, lambda: len(set(bodies)) == 7)
         assert sorted(bodies) == list(range(7))
 
