@@ -57,4 +57,4 @@ def test_a_table_gets_no_row_again(delivery, bin_dir):
         interrupt(delivery, {1: None, 2: "b"})
         delivery.rig.cluster.upgrade(bin_dir)
         delivery.store.objects = before
-        assert (delivery.redrive(), database.rows("TABLE t")) == (WARNED, [{"id": 2}])
+        assert (delivery.redrive(fails_again=True), database.rows("TABLE t")) == (WARNED, [{"id": 2}])

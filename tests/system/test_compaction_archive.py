@@ -4,6 +4,7 @@ import shutil
 import pytest
 from archive_restore import data_of, fetch_state, lose, no_problems, restore, wait_safe
 from archived import Archive, Records, archived
+from harness.base import wait_until
 from harness.kafka_clients import Kafka
 from harness.two_sites import two_sites
 from kafka_topic import Topic, lines
@@ -51,7 +52,8 @@ class Table(Topic):
         self.archive.wait("the archive has dropped the replaced records", is_freed)
 
     def wait_only_archived(self):
-        self.archive.wait("brokers drop the chunks", lambda: all(sum(self.files.segments(broker).values()) < 1500 for broker in BROKERS), 90)
+        wait_until(lambda: all(sum(self.files.segments(broker).values()) < 1500 for broker in BROKERS), 90,
+                   lambda: f"brokers keep the chunks: {[self.files.segments(broker) for broker in BROKERS]}")
 
     def reconnect(self, archive, kafka):
         self.archive, self.cluster, self.kafka, self.files = archive, archive.cluster, kafka, Records(archive, self.name)

@@ -369,7 +369,8 @@ def test_a_partition_begins_with_its_child_when_the_parent_has_expired(cluster, 
         return p.fetch(0, wait=LONG_MS).error_code == E.OFFSET_OUT_OF_RANGE
     wait_for("the parent expires", 120, is_gone)
     first = p.find(EARLIEST)[0]
-    assert first >= 1 and p.fetch(first, wait=LONG_MS).error_code == 0 and p.epoch_end(0) == (0, 1)
+    assert first >= 1 and p.fetch(first, wait=LONG_MS).error_code == 0
+    wait_for("the parent is deleted, and the first epoch begins with the child", 120, lambda: p.epoch_end(0) == (0, 1))
     assert outcome(p, batch_of(producer, 1)) == p.find(LATEST)[0] - 1
 
 

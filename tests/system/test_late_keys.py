@@ -58,12 +58,13 @@ class Delivery:
         wait_for(text, 90, lambda: any(self.name in finding and text in finding for finding in map(
             str, json.loads(self.rig.cluster.run("weirctl", "health", "--json", check=False).stdout)["findings"])))
 
-    def redrive(self):
+    def redrive(self, fails_again=False):
         """Returns the count of possible repeats, and whether the command warns of them."""
         def attempt():
             result = self.rig.ctl("redrive", self.name, "--json", check=False)
-            return result if result.returncode == 0 else None
+            return result if result.returncode == 0 or (fails_again and "possibly_repeated" in result.stdout) else None
         result = wait_for("the redrive", 60, attempt)
+        assert (result.returncode != 0) == fails_again
         return json.loads(result.stdout).get("possibly_repeated"), "stored twice" in result.stderr
 
     def has_warned(self):
