@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
 """usage: formats.py BIN: what a newer Weir has written is refused, with the reason and what to do, and left as it is; what can be
 made anew is. Version fields on the disks of stopped processes are raised, the processes started, the fields put back."""
+import hashlib
 import json
 import os
+import pathlib
 import sqlite3
 import struct
 import subprocess
@@ -10,10 +12,15 @@ import sys
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from cluster import Cluster, expect, patient, run_all, wait_until  # noqa: E402
-from upgrade import contents  # noqa: E402
 
 LINES = [f"line-{i:03d}-" + "x" * 20000 for i in range(200)]  # some segments of each shard
 BIN = os.path.abspath(sys.argv[1] if len(sys.argv) > 1 else "build/release/bin")
+
+
+def contents(directory):
+    """What a directory's files are, but for what each start begins anew: the count of starts, and locks."""
+    return {str(path): hashlib.sha256(path.read_bytes()).hexdigest()
+            for path in pathlib.Path(directory).rglob("*") if path.is_file() and path.name not in ("boot", "lock")}
 
 
 def crc_table():
