@@ -2,6 +2,7 @@
  * until it is answered; only plain ones never try again. */
 #include <string.h>
 
+#include "broker/stream/shard/producer_table.h"
 #include "tests/sim/world.h"
 
 static bool tries_again(const struct client *c)
@@ -109,6 +110,19 @@ static void assign(struct client *c, struct put_op *op, uint32_t shard)
     c->next_seq[shard] += op->count;
 }
 
+/* The network here can lose one answer and deliver hundreds of later ones, which a connection cannot.
+ * The shard would forget that batch before its retry, so the producer waits for it. */
+static bool is_far_ahead(const struct client *c)
+{
+    for (uint32_t i = 0; i < CLIENT_OPS_MAX && c->kind == CLIENT_NATIVE; i++) {
+        const struct put_op *op = &c->op[i];
+        if (op->id != 0 && c->next_seq[op->shard] - op->seq + CLIENT_OPS_MAX >= PRODUCER_BATCHES) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void begin_operation(struct world *w, uint32_t client)
 {
     struct client *c = &w->client[client];
@@ -116,7 +130,7 @@ static void begin_operation(struct world *w, uint32_t client)
     for (uint32_t i = 0; i < c->window; i++) {
         op = c->op[i].id == 0 ? &c->op[i] : op;
     }
-    if (op == NULL) {
+    if (op == NULL || is_far_ahead(c)) {
         return;
     }
     *op = (struct put_op){.id = ++w->next_id, .count = (uint32_t)draw(w, 1, 4)};
