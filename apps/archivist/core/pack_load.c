@@ -213,13 +213,15 @@ static enum status load_pack(struct loading *loading, const struct listed_pack *
     AUTO(buf_release) struct buf directory = {0};
     enum status status = pack_read_directory(job, name, &body, &directory);
     *out_is_sound = status == STATUS_OK;
-    bool has_sources =
-        pack + 1 < loading->listed + loading->count && is_replaced_by(pack + 1, pack);
+    bool has_sources = pack + 1 < loading->listed + loading->count &&
+                       is_replaced_by(pack + 1, pack) && pack[1].span.first == pack->span.first;
     bool is_incomplete = has_lost_batches(name, status) && !has_sources;
     status = status == STATUS_CORRUPT ? derive_directory(job, name, &directory) : status;
-    if ((status == STATUS_DENIED || is_incomplete) && job_knows_line(job, pack->line) &&
-        archive_name_time(name) > archive_name_time(withheld->text)) {
-        *withheld = pack->ref.name;
+    if ((status == STATUS_DENIED || is_incomplete) && job_knows_line(job, pack->line)) {
+        loading->out->withheld_count++;
+        if (archive_name_time(name) > archive_name_time(withheld->text)) {
+            *withheld = pack->ref.name;
+        }
     }
     return status == STATUS_OK     ? add_fragments(loading, pack, buf_bytes(&directory))
            : job_is_damage(status) ? STATUS_OK
@@ -318,7 +320,7 @@ enum status packs_check_withheld(struct archive_job *job, const struct archive_p
                  packs->fragments[at].fragment.shard < row->shard);
     for (; at < packs->fragment_count && packs->fragments[at].fragment.shard == row->shard; at++) {
         const char *name = packs->packs[packs->fragments[at].pack].name.text;
-        if (strcmp(name, withheld) == 0) {
+        if (packs->withheld_count == 1 && strcmp(name, withheld) == 0) {
             return STATUS_OK; /* its last batches there lie behind the damage */
         }
         if (archive_name_line(name) == archive_name_line(withheld)) {
@@ -339,7 +341,7 @@ enum status packs_check_withheld(struct archive_job *job, const struct archive_p
                          "records",
                          withheld);
     }
-    return status == STATUS_OK || job_is_damage(status)
+    return status == STATUS_OK || status == STATUS_NOT_FOUND || status == STATUS_CORRUPT
                ? error_set(&job->error, STATUS_STALE, "the object %s is not withheld any more",
                            withheld)
                : status;

@@ -22,7 +22,7 @@
 
 enum { DRILL_FIRST_WINDOW_MS = 1000, DRILL_WINDOW_GROWTH = 16 };
 enum { DRILL_WORKERS_MS = 20000, DRILL_POLL_US = 250 * 1000, DRILL_CONNECT_MS = 3000 };
-enum { DRILL_STUCK_MS = 20000 };
+enum { DRILL_STUCK_MS = 70000 }; /* longer than a worker repeats a throttled request */
 
 struct drill {
     struct program *program;
