@@ -4,6 +4,7 @@ import json
 import time
 
 import pytest
+from old_programs import programs_of
 
 from delivery_trouble import Rig, Store
 from harness import unique, wait_for
@@ -233,13 +234,16 @@ def test_a_repaired_function_repeats_no_unpartitioned_object(delivery, rig, dire
 
 
 def test_a_target_that_becomes_an_iceberg_catalog_waits(delivery, rig):
+    """Release 1.3 let a delivery into a directory have a table."""
     rig.ctl("target", "update", delivery.name, "--folder", str(rig.lake))
-    rig.deliver(delivery.name, [], "--target", delivery.name, "--through", f"{delivery.name}-f", *PARTITIONED)
+    rig.cluster.create(delivery.name, shards=1)
+    rig.cluster.run(f"{programs_of('38eb943d6')}/weirctl", "delivery", "create", delivery.name, "--stream", delivery.name, "--interval", "500ms",
+                    "--target", delivery.name, "--through", f"{delivery.name}-f", "--table", "db.t", "--columns", "id int", *PARTITIONED)
     rig.ctl("target", "update", delivery.name, "--iceberg", str(rig.lake))
     rig.kill_worker()  # the next one knows only the catalog
     rig.put(delivery.name, RECORDS)
-    rig.waits(delivery.name, "table")
-    rig.ctl("update", delivery.name, "--partition", "", "--prefix", "", "--table", "db.t", "--columns", "id int")
+    rig.waits(delivery.name, "both a function and partition keys")
+    rig.ctl("update", delivery.name, "--partition", "", "--prefix", "")
     wait_for("the commit", 60, lambda: json.loads(rig.ctl("describe", delivery.name, "--json").stdout)["counts"]["delivered"] == 2)
 
 
