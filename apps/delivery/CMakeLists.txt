@@ -21,6 +21,9 @@ weir_library(delivery_record SOURCES record/record.c record/bundle.c record/conv
     LINK serde aws weir_headers delivery_spec delivery_filter delivery_orc gzip)
 add_subdirectory(iceberg)
 weir_library(delivery_evaluate SOURCES evaluate/evaluate.c evaluate/process.c LINK delivery_spec worker_turnstile process ${JQ_LIBRARY})
+if(SANITIZE)
+    target_compile_definitions(delivery_evaluate PRIVATE WEIR_SANITIZED) # they map terabytes, so memory cannot be limited
+endif()
 weir_library(delivery_catalog SOURCES catalog/catalog.c catalog/rest.c catalog/request.c catalog/directory.c catalog/document.c
     catalog/storage.c catalog/marks.c catalog/commit.c catalog/expire.c catalog/upkeep.c LINK delivery_iceberg objects PkgConfig::CURL)
 weir_library(delivery_parcel SOURCES parcel/parcel.c LINK function delivery_event delivery_record weir_client)

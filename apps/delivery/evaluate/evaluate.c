@@ -252,7 +252,9 @@ static enum status start(struct evaluator *e, bool is_large, struct error *error
     if (status == STATUS_OK && send_all(e, buf_bytes(&program)) && receive_all(e, &answer, 1) &&
         receive_text(e, &arena, &why) && answer == TALK_DONE) {
         if (!is_large) {
+#ifndef WEIR_SANITIZED
             (void)prlimit(e->pid, RLIMIT_DATA, &(struct rlimit){SMALL_MEMORY, SMALL_MEMORY}, NULL);
+#endif
         }
         return STATUS_OK;
     }

@@ -102,9 +102,10 @@ static void limit_time(time_t seconds)
 
 static void limit_all(void)
 {
-    const struct rlimit memory = {MEMORY, MEMORY}, files = {STDERR_FILENO + 1, STDERR_FILENO + 1},
-                        none = {0, 0};
-    (void)setrlimit(RLIMIT_DATA, &memory);
+    const struct rlimit files = {STDERR_FILENO + 1, STDERR_FILENO + 1}, none = {0, 0};
+#ifndef WEIR_SANITIZED
+    (void)setrlimit(RLIMIT_DATA, &(const struct rlimit){MEMORY, MEMORY});
+#endif
     (void)setrlimit(RLIMIT_NOFILE, &files);
     (void)setrlimit(RLIMIT_CORE, &none);
 }
