@@ -123,10 +123,8 @@ void aside_obey(uint64_t expired_ms, uint64_t dismissed_ms)
 void aside_write_metrics(struct metrics *m)
 {
     (void)pthread_mutex_lock(&aside.lock);
-    if (aside.list.count > 0) {
-        metrics_family(m, "weir_set_aside_lost", METRIC_GAUGE,
-                       "A directory with a replaced primary's data. 1: it may have lost records.");
-    }
+    metrics_family(m, "weir_set_aside_lost", METRIC_GAUGE,
+                   "A directory with a replaced primary's data. 1: it may have lost records.");
     for (size_t i = 0; i < aside.list.count; i++) {
         metrics_put(m, aside.list.named[i].is_spare ? 0 : 1, "path", aside.list.named[i].path,
                     NULL);
