@@ -30,6 +30,9 @@ def upgrade(s):
         if name.endswith("-1"):
             s.goes_on()
     wait_for("the upgrade is finished", 60, lambda: s.ctl("upgrade", "finish", check=False).returncode == 0)
+    if "archived" in s.flows:
+        s.ctl("archive", "key", "create", key := f"{s.site.work}/{unique('recovery')}")
+        s.ctl("archive", "set", "--recovery-key", key, "--ca-dir", str(s.site.certs))
 
 
 def restart_brokers(s):
