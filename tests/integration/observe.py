@@ -104,12 +104,18 @@ assert client.get_records(ShardIterator=it)["Records"]
         expect('href="/serving"' in self.get("broker-1", "/")[1], "the index page")
 
     def other_machines(self):
+        def from_outside(path):
+            try:
+                return self.get(name, path, host=outer)
+            except ConnectionError:  # it is still starting
+                return 0, ""
+
         outer, name = outer_address(), "broker-1"
         self.cluster.configure(name, f"metrics-listen = 0.0.0.0:{self.ports[name]}")
-        wait_for("another machine reads the stream's name", 30, lambda: STREAM in self.get(name, "/metrics", host=outer)[1])
+        wait_for("another machine reads the stream's name", 30, lambda: STREAM in from_outside("/metrics")[1])
         self.cluster.configure(name, f"metrics-listen = :{self.ports[name]}")
         for path in "/healthz", "/serving", "/readyz":
-            wait_for(path, 30, lambda path=path: self.get(name, path, host=outer) == (200, "OK\n"))
+            wait_for(path, 30, lambda path=path: from_outside(path) == (200, "OK\n"))
         for path in "/", "/metrics", "/metrics/clients":
             status, body = self.get(name, path, host=outer)
             expect(status == 403 and "metrics-listen" in body, f"{path}: {status} {body}")
