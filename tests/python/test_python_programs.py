@@ -150,6 +150,21 @@ def test_ctrl_c_ends_every_wait(program, stream, cluster):
                 assert "KeyboardInterrupt" in finish(process, -signal.SIGINT)[1]
 
 
+@pytest.mark.parametrize("wait", ["await (await client.consumer(name, application='asleep')).run(print)", "await (await client.reader(name)).read()"],
+                         ids=["consumer", "reader"])
+def test_ctrl_c_that_does_not_wake_the_event_loop(program, stream, wait):
+    """A signal to another thread is like one that comes just before the loop sleeps."""
+    process = program(f"""
+        import asyncio, signal, sys, threading, weir.aio
+        async def main(name):
+            async with weir.aio.Client() as client:
+                threading.Timer(3, lambda: signal.pthread_kill(threading.get_ident(), signal.SIGINT)).start()
+                {wait}
+        asyncio.run(main(sys.argv[1]))
+        """, stream)
+    assert "KeyboardInterrupt" in finish(process, -signal.SIGINT)[1]
+
+
 def test_ctrl_c_in_a_handler(program, client, stream):
     put(client, stream, range(6))
     worker = program("""

@@ -35,6 +35,7 @@ else:
 
 __all__ = ["Client", "Consumer", "Producer", "PutFuture", "Reader"]
 _PUTS_PER_TURN = 512  # then other tasks may run
+_AWAKE_SECONDS = 1.0  # Python notices a Ctrl-C that arrives just before the event loop sleeps only when the loop wakes
 T = TypeVar("T")
 W = TypeVar("W", bound="_Wrapper[Any]")
 
@@ -266,6 +267,11 @@ class _Tasks:
                 task.cancel()
 
 
+def _keep_awake(until: asyncio.Future[None]) -> None:
+    if not until.done():
+        until.get_loop().call_later(_AWAKE_SECONDS, _keep_awake, until)
+
+
 class Consumer(_Wrapper[_consumer.Consumer]):
     """See weir.Consumer."""
 
@@ -284,6 +290,7 @@ class Consumer(_Wrapper[_consumer.Consumer]):
             self._blocking.run, tasks.blocking(handler, is_cancellable=True), threads=concurrency, retry_on=retry_on,
             on_assign=tasks.blocking(on_assign, is_cancellable=True), on_release=tasks.blocking(on_release), on_lost=tasks.blocking(on_lost))))
         tasks.awaited = asyncio.shield(running)
+        _keep_awake(running)
         try:
             await tasks.awaited
         except asyncio.CancelledError:
