@@ -4,6 +4,7 @@ import re
 
 from ..base import expect, wait_for, wait_until
 from ..clients import client, unique
+from ..lost_site import RECEIVERS
 from ..site import WORKER_KINDS
 from .archive import _fetch_command, _fetch_state, _line, _wait_restored, _wait_uploaded
 
@@ -81,13 +82,19 @@ def restore_controllers_without_escrow(s):
 
 def _lose_all_but_the_archive(s, names):
     uploaded = _wait_uploaded(s)
+    has_all = "all streams, queues and topics" in s.ctl("archive", "status").stdout  # not after an upgrade from 1.3
     s.tolerated.add("ReceiptHandleIsInvalid")
     s.paused.add("all")
     s.site.kill(*names)
     s.restart_clients()
     for name, flow in s.flows.items():
-        is_restored = flow.source.name in ("archived", "table") and name != "sql"  # whose output stream is not archived
+        is_restored = has_all or (flow.source.name in ("archived", "table") and name != "sql")  # whose output is another stream
         flow.may_lose.update(s.since(uploaded, name) if is_restored else range(flow.source.sent))
+    for name in RECEIVERS:
+        if name in s.flows:
+            s.flows[name].may_repeat.update(s.since(uploaded, name))
+    if s.kafka:
+        s.kafka.history.forget_producers(s.kafka.moment())
     delivery = s.flows["delivery"]
     delivery.may_lose.difference_update(delivery.numbers(line for body in s.store.bodies("lake") for line in body.splitlines()))
     for name in s.deliveries():
@@ -119,6 +126,8 @@ def restore_older_state(s):
     s.ctl("delivery", "target", "create", mistake := unique("mistake"), *s.store_options)
     restore_cluster(s, state)
     s.flows["table"].may_lose.update(range(marks["table"], max(s.flows["table"].may_lose)))
+    for name in s.flows.keys() & RECEIVERS:  # queues are as of that state's cut
+        s.flows[name].may_repeat.update(range(marks[name], max(s.flows[name].may_repeat)))
     expect(mistake not in s.ctl("delivery", "target", "list").stdout, "a later change is not undone")
 
 
@@ -147,10 +156,12 @@ def force_recovery(s):
 
 
 def lose_all_disks(s):
-    """The controllers and workers live on. The operator gives up what health names."""
+    """The controllers and workers live on. The operator recovers what health names."""
     def follow_advice():
         text = " ".join(s.ctl("health", check=False).stdout.split())
         for command in (advice := re.findall(r"weirctl ((?:shard force-recover|queue give-up) \S+ (?:\d+ )?--\S+) --dry-run", text)):
+            if command.startswith("queue") and "all streams, queues and topics" in s.ctl("archive", "status", check=False).stdout:
+                continue  # that advice is for a ledger without an archive
             s.note(f"advised: {command}")
             s.ctl(*command.split(), "--dry-run")
             s.ctl(*command.split(), "--accept-loss")
