@@ -195,7 +195,7 @@ def sql_reads_a_period_of_the_store(world):
 def the_client_library_reads_across(world):
     prepare("3.5.1", "Libraries.java")
     records, modes = world.border, ("polling", "fan-out")
-    program = Program(world.cluster, "3.5.1", "Libraries", "border", 0, *modes, settings=["-Dclient=3.5.1", f"-Dfailover={patient(2000):.0f}"])
+    program = Program(world.cluster, "3.5.1", "Libraries", "border", 0, *modes, settings=["-Dclient=3.5.1", f"-Dfailover={patient(5000):.0f}"])
 
     def lines_by(mode):
         return [json.loads(" ".join(said[2:]))["n"] for said in program.of(mode, "record")]

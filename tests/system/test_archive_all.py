@@ -304,7 +304,8 @@ def test_restored_controllers_go_on_archiving_queues(start):
 
 def test_a_low_disk_does_not_wait_for_the_store(start, tmp_path):
     def log_start():
-        return min((int(pathlib.Path(path).stem) for path in archive.cluster.paths("broker-1", "shards/*/*.log")), default=0)
+        paths = archive.cluster.paths("broker-1", f"shards/{queue.ledger.partition('@')[2]}-0/*.log")
+        return min((int(pathlib.Path(path).stem) for path in paths), default=0)
     archive = start(settings=(*SMALL_SEGMENTS, f"disk-reserve={shutil.disk_usage(tmp_path).free * 4 // 5 >> 20}MiB"))
     queue = Queue(archive, "jobs")
     queue.send([0], DelaySeconds=20)
