@@ -164,11 +164,12 @@ static bool may_move(struct iam_call *call, const struct operation *operation)
            ACCESS_ALLOWED;
 }
 
-/* For the audit log: the user that joins a group, the role of an instance profile, and the policy that
- * is attached. */
+/* For the audit log: the user that joins a group or loses her sessions, the role of an instance
+ * profile, and the policy that is attached. */
 static void name_changed(struct iam_call *call)
 {
-    const char *user = parameter(call, "UserName");
+    const char *person = parameter(call, "Person");
+    const char *user = person[0] != '\0' ? person : parameter(call, "UserName");
     const Weir__RightsRow *row = user[0] != '\0'
                                      ? rights_find(call->rights, USER, user)
                                      : rights_find(call->rights, ROLE, parameter(call, "RoleName"));
