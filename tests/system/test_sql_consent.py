@@ -50,6 +50,7 @@ def test_an_old_stream_that_has_lost_no_record_needs_no_consent(own_cluster, mon
     c.create("f", 2)
     c.create("o", 1)
     expire_input(c, monkeypatch)
+    wait_for("the first epoch's start expires", 30, lambda: all(shard["log_start"] for shard in c.shards("f")))
     c.run("weir", "sql", "--until-now", "-c", sql)
     c.run("weir", "put", "f", "--key", "k", stdin=lines([{"k": 1}, {"k": 2}]))
     c.run("weirctl", "sql", "create", "a", "-", "--from", "trim-horizon", stdin=sql)

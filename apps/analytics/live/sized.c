@@ -20,7 +20,7 @@ enum weir_status sized_stream_whole_since(struct weir_client *client, const char
         uint64_t since_ms = 0;
         if (strcmp(shard->state, "DELETED") == 0) {
             since_ms = is_sized ? shard->closed_ms : 0;
-        } else if (is_sized && shard->status_known && shard->log_start > 0) {
+        } else if (is_sized && shard->status_known && shard->log_start > 1) {
             struct weir_records *records = NULL; /* none: they have expired by their age */
             status = call_read_first(client, name, i, 0, timeout_ms, &records, error);
             since_ms = records && records->count > 0 ? records->records[0].position.arrival_ms : 0;

@@ -70,13 +70,13 @@ static int64_t first_arrival(const struct preparation *p, const struct weir_stre
     return (int64_t)first;
 }
 
-/* Whether a shard is known to have dropped records. */
+/* Whether a shard may have dropped records. Offset 0 holds none, but the first EPOCH_START. */
 static bool is_stream_cut(const struct weir_stream *stream, struct weir_error *doubt)
 {
     bool is_cut = false;
     for (uint32_t i = 0; i < stream->shard_count; i++) {
         const struct weir_shard *shard = &stream->shards[i];
-        is_cut |= shard->log_start > 0 || is_shard_deleted(shard);
+        is_cut |= shard->log_start > 1 || is_shard_deleted(shard);
         if (!shard->status_known && !is_shard_deleted(shard) &&
             strcmp(shard->state, "WAITING") != 0) {
             note_silent_shard(stream, i, doubt);
@@ -300,7 +300,7 @@ static bool is_quiet(const struct preparation *p, const struct weir_stream *stre
             note_silent_shard(stream, i, doubt);
             return false;
         }
-        struct weir_records *records = is_recent || shard->log_start == 0
+        struct weir_records *records = is_recent || shard->log_start <= 1
                                            ? read_oldest(p, stream, i, from_ms - SKEW_MS, doubt)
                                            : NULL;
         is_empty = records &&
