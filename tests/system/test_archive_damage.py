@@ -363,6 +363,31 @@ def test_a_restore_waits_for_a_pack_whose_beginning_is_damaged(start, is_put_bac
     assert read(records) == [0] * is_put_back
 
 
+def test_of_two_damaged_packs_a_restore_keeps_that_with_the_last_records(start):
+    archive = start()
+    records = archive.create("s", local="24h")
+    records.put(1)
+    wait_safe(archive)
+    os.kill(worker := archive.cluster.pid("archivist-1"), signal.SIGSTOP)  # so that one pack gets them all
+    for _ in range(8):
+        records.put(50)
+    os.kill(worker, signal.SIGCONT)
+    wait_safe(archive)
+    lose(archive.cluster)()
+    (older,), (newer,) = holders(records, 0, "/packs/"), holders(records, 400, "/packs/")
+    for name in older, newer:
+        whole = archive.store.read(name)
+        archive.store.write(name, whole[:100] + bytes(8) + whole[108:])
+    fetch_state(archive)
+    archive.cluster.local("restore", "--state", state_of(archive))
+    archive.wait("health names the older one", lambda: f"{os.path.basename(older)} is damaged" in str(archive.findings()))
+    archive.store.delete(older)
+    wait_restored(archive)
+    first = records.acknowledged()[351][1]
+    lines = archive.cluster.run("weir", "get", "s", "--shard", "0", "--from", str(first)).stdout.splitlines()
+    assert [json.loads(line)["n"] for line in lines] == list(range(351, 401))
+
+
 @pytest.mark.s3
 def test_an_undo_passes_withheld_packs_and_takes_them_back(start):
     archive = start()

@@ -207,7 +207,7 @@ static enum status load_pack(struct loading *loading, const struct listed_pack *
                              bool *out_is_sound)
 {
     struct archive_job *job = loading->job;
-    struct archive_name *withheld = &loading->out->withheld;
+    struct archive_name *withheld = loading->out->withheld;
     const char *name = pack->ref.name.text;
     AUTO(buf_release) struct buf body = {0};
     AUTO(buf_release) struct buf directory = {0};
@@ -218,9 +218,11 @@ static enum status load_pack(struct loading *loading, const struct listed_pack *
     bool is_incomplete = has_lost_batches(name, status) && !has_sources;
     status = status == STATUS_CORRUPT ? derive_directory(job, name, &directory) : status;
     if ((status == STATUS_DENIED || is_incomplete) && job_knows_line(job, pack->line)) {
-        loading->out->withheld_count++;
-        if (archive_name_time(name) > archive_name_time(withheld->text)) {
-            *withheld = pack->ref.name;
+        if (archive_name_time(name) > archive_name_time(withheld[0].text)) {
+            withheld[1] = withheld[0];
+            withheld[0] = pack->ref.name;
+        } else if (archive_name_time(name) > archive_name_time(withheld[1].text)) {
+            withheld[1] = pack->ref.name;
         }
     }
     return status == STATUS_OK     ? add_fragments(loading, pack, buf_bytes(&directory))
@@ -314,15 +316,20 @@ enum status packs_load_shard(struct archive_job *job, struct archive_packs *out)
 enum status packs_check_withheld(struct archive_job *job, const struct archive_packs *packs)
 {
     const struct archive_row *row = &job->row;
-    const char *withheld = packs->withheld.text;
+    const char *withheld = packs->withheld[0].text;
     uint64_t newest_ms = row->tip.last_ms;
-    ARRAY_SEARCH(size_t, at, packs->fragment_count,
-                 packs->fragments[at].fragment.shard < row->shard);
-    for (; at < packs->fragment_count && packs->fragments[at].fragment.shard == row->shard; at++) {
-        const char *name = packs->packs[packs->fragments[at].pack].name.text;
-        if (packs->withheld_count == 1 && strcmp(name, withheld) == 0) {
-            return STATUS_OK; /* its last batches there lie behind the damage */
+    ARRAY_SEARCH(size_t, first, packs->fragment_count,
+                 packs->fragments[first].fragment.shard < row->shard);
+    size_t end = first;
+    for (; end < packs->fragment_count && packs->fragments[end].fragment.shard == row->shard;
+         end++) {
+        const char *name = packs->packs[packs->fragments[end].pack].name.text;
+        if (strcmp(name, packs->withheld[0].text) == 0) {
+            withheld = packs->withheld[1].text; /* its last batches there lie behind the damage */
         }
+    }
+    for (size_t at = first; at < end; at++) {
+        const char *name = packs->packs[packs->fragments[at].pack].name.text;
         if (archive_name_line(name) == archive_name_line(withheld)) {
             newest_ms = max_u64(newest_ms, archive_name_time(name));
         }
@@ -341,6 +348,7 @@ enum status packs_check_withheld(struct archive_job *job, const struct archive_p
                          "records",
                          withheld);
     }
+    status = status == STATUS_CORRUPT ? derive_directory(job, withheld, &directory) : status;
     return status == STATUS_OK || status == STATUS_NOT_FOUND || status == STATUS_CORRUPT
                ? error_set(&job->error, STATUS_STALE, "the object %s is not withheld any more",
                            withheld)
