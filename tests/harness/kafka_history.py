@@ -26,12 +26,12 @@ class History:
         self.commits = collections.defaultdict(list)  # by partition, in the order of their sending
         self.positions = []  # (partition, the offset that OffsetFetch returned, the commits that were acknowledged before it)
         self.may_trim = {}  # by partition: the records below this offset may expire
-        self.restored_at, self.may_repeat = -1, set()  # the moment of the last restore, and the values that were sent before it
+        self.may_repeat = collections.Counter()  # by value: its further copies
         self.audit = {}, 0  # the last read of the whole topic as {place: value}, and the number of acknowledgements before it
 
-    def forget_producers(self, moment):
-        """The archive has no sequences of Kafka's producers, so a batch that is sent again after a restore is stored again."""
-        self.restored_at, self.may_repeat = moment, self.sent.copy()
+    def forget_producers(self):
+        """A restore forgets them, so a batch that is sent again after it is stored once more."""
+        self.may_repeat.update(value for value in self.sent.copy() if value.startswith(b"repeated"))
 
     def begin_commit(self, partition, offset, moment):
         self.commits[partition].append(commit := Commit(offset, moment))
@@ -74,11 +74,11 @@ class History:
         found = {"two contents": [(place, sorted(both)) for place, both in contents.items() if len(both) > 1],
                  "not at its offset": [(place, value) for place, value, moment in self.acknowledged[:count]
                                        if log.get(place) != value and moment not in may_lose],
-                 "repeated": [value for value, copies in collections.Counter(log.values()).items() if copies > 1 and value not in self.may_repeat],
+                 "repeated": [value for value, copies in collections.Counter(log.values()).items() if copies > 1 + self.may_repeat[value]],
                  "gap": list(self.gaps(log, bool(may_lose))),
                  "refused and stored": sorted(values & self.refused),
                  "never sent": sorted(values - self.sent),
-                 "producer forgotten": [error for moment, error in self.forgotten[:] if moment not in may_lose and moment > self.restored_at],
+                 "producer forgotten": [error for moment, error in self.forgotten[:] if moment not in may_lose],
                  "commit lost": list(self.lost_commits(may_undo)),
                  "skipped by the group": self.skipped(log)}
         return {kind: cases for kind, cases in found.items() if cases}

@@ -70,7 +70,8 @@ static int64_t first_arrival(const struct preparation *p, const struct weir_stre
     return (int64_t)first;
 }
 
-/* Whether a shard may have dropped records. Offset 0 holds none, but the first EPOCH_START. */
+/* Whether a shard may have dropped records. Offset 0 is always the first EPOCH_START; the status
+ * does not tell whether later offsets held records. */
 static bool is_stream_cut(const struct weir_stream *stream, struct weir_error *doubt)
 {
     bool is_cut = false;

@@ -82,24 +82,20 @@ def restore_controllers_without_escrow(s):
 
 def _lose_all_but_the_archive(s, names):
     uploaded = _wait_uploaded(s)
-    has_all = "all streams, queues and topics" in s.ctl("archive", "status").stdout  # not after an upgrade from 1.3
     s.tolerated.add("ReceiptHandleIsInvalid")
     s.paused.add("all")
     s.site.kill(*names)
     s.restart_clients()
     for name, flow in s.flows.items():
-        is_restored = has_all or (flow.source.name in ("archived", "table") and name != "sql")  # whose output is another stream
-        flow.may_lose.update(s.since(uploaded, name) if is_restored else range(flow.source.sent))
-    for name in RECEIVERS:
-        if name in s.flows:
-            s.flows[name].may_repeat.update(s.since(uploaded, name))
+        for allowed in (flow.may_lose, flow.may_repeat) if name in RECEIVERS else (flow.may_lose,):
+            allowed.update(s.since(uploaded, name))
     if s.kafka:
-        s.kafka.history.forget_producers(s.kafka.moment())
+        s.kafka.history.forget_producers()
     delivery = s.flows["delivery"]
     delivery.may_lose.difference_update(delivery.numbers(line for body in s.store.bodies("lake") for line in body.splitlines()))
     for name in s.deliveries():
         s.flows[name].may_lose.difference_update(s.flows[name].arrived)
-    for name in (*s.deliveries(), "stream-queue"):
+    for name in s.deliveries():
         s.flows[name].may_repeat.update(range(s.flows[name].source.sent))
 
 
@@ -159,9 +155,7 @@ def lose_all_disks(s):
     """The controllers and workers live on. The operator recovers what health names."""
     def follow_advice():
         text = " ".join(s.ctl("health", check=False).stdout.split())
-        for command in (advice := re.findall(r"weirctl ((?:shard force-recover|queue give-up) \S+ (?:\d+ )?--\S+) --dry-run", text)):
-            if command.startswith("queue") and "all streams, queues and topics" in s.ctl("archive", "status", check=False).stdout:
-                continue  # that advice is for a ledger without an archive
+        for command in (advice := re.findall(r"weirctl (shard force-recover \S+ \d+ --\S+) --dry-run", text)):
             s.note(f"advised: {command}")
             s.ctl(*command.split(), "--dry-run")
             s.ctl(*command.split(), "--accept-loss")
