@@ -60,7 +60,7 @@ def documented():
     with open(os.path.join(TREE, "docs/using/client.md"), encoding="utf-8") as file:
         text = file.read()
     producer = re.search(r"```c\n(.*?)```", text, re.S).group(1)
-    consumer = re.search(r"The first consumer:\n\n((?:    .*\n|\n)+)", text).group(1)
+    consumer = re.search(r"## Consume\n(?s:.*?)\n\n((?:    .*\n|\n)+)", text).group(1)
     return producer, re.sub(r"^    ", "", consumer, flags=re.M)
 
 
