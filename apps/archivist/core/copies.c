@@ -140,7 +140,9 @@ enum status copies_list(struct archive_job *job, const struct archive_head *head
 
 enum status copies_add_packs(struct copies *copies, const struct archive_packs *packs)
 {
+    const struct archive_view *view = &copies->job->view;
     uint64_t shard = copies->job->row.shard;
+    size_t listed_age = line_age(view, oldest_line_needed(copies->job, copies->from));
     enum status status = STATUS_OK;
     ARRAY_SEARCH(size_t, at, packs->fragment_count, packs->fragments[at].fragment.shard < shard);
     for (; at < packs->fragment_count && packs->fragments[at].fragment.shard == shard &&
@@ -148,7 +150,10 @@ enum status copies_add_packs(struct copies *copies, const struct archive_packs *
          at++) {
         const struct archive_packed *packed = &packs->fragments[at];
         uint64_t line = archive_name_line(packs->packs[packed->pack].name.text);
-        if (!job_shard_is_in(copies->job, line)) {
+        /* A fragment without bytes refers to pieces. If those are not listed, it would look like a
+         * loss, although an earlier restore has only cut its end off. */
+        bool is_unlisted = packed->fragment.bytes == 0 && line_age(view, line) > listed_age;
+        if (is_unlisted || !job_shard_is_in(copies->job, line)) {
             continue;
         }
         status = add(copies, (struct copy){.kind = COPY_FRAGMENT,
