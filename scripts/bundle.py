@@ -55,9 +55,9 @@ def unpack(packages: Path, scratch: Path, root: Path) -> None:
         unit.write_text(unit.read_text().replace("/usr/bin/weir", "/opt/weir/bin/weir"))
 
 
-def libraries_of(*programs: Path) -> list[tuple[str, str]]:
-    """The names and paths of all that they load."""
-    found = sorted(set(re.findall(r"(\S+) => (\S+)", run("ldd", *programs))))
+def libraries_of(*programs: Path, first: str = "") -> list[tuple[str, str]]:
+    """The names and paths of all that they load. The folder `first` goes before those of ld.so.conf."""
+    found = sorted(set(re.findall(r"(\S+) => (\S+)", run("env", f"LD_LIBRARY_PATH={first}", "ldd", *programs))))
     for name, path in found:
         if not path.startswith("/"):
             sys.exit(f"bundle: {name} is not installed")
@@ -77,7 +77,8 @@ def add_libraries(root: Path) -> None:
     (root / "share/weir-console").rmdir()
     shutil.copy(TREE / "LICENSE", licences)
     (root / "lib/weir").mkdir()
-    for name, path in libraries_of(*root.glob("bin/*")):
+    # A newer compiler may have put its own libgcc and libstdc++ before Debian's.
+    for name, path in libraries_of(*root.glob("bin/*"), first=f"/usr/lib/{platform.machine()}-linux-gnu"):
         package, source = run("dpkg-query", "--show", "--showformat=${Package} ${source:Package}=${source:Version}", package_of(Path(path))).split()
         if package != "libc6":
             shutil.copy(path, root / "lib/weir" / name)
