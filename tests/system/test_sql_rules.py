@@ -4,7 +4,7 @@ import json
 import pytest
 from old_programs import programs_of
 
-from harness import Cluster, wait_for
+from harness import Cluster, wait_for, wait_until
 from harness.clients import client
 from harness.registry import Registry
 from harness.sql import expire_input, lines, output, rows_of
@@ -73,9 +73,9 @@ def test_applications_of_1_3_are_corrected_when_the_upgrade_is_finished(bin_dir,
         expire_input(c, monkeypatch)
         c.upgrade(bin_dir, finishes=False)
 
-        expected = {"nights": "keeps its state", "stopped": "keeps its state", "summed": "would be lost", "divided": "for seconds"}
-        wait_for("the check names them", 60, lambda: (found := breaks(c)).keys() == expected.keys() and
-                 all(words in found[name] for name, words in expected.items()))
+        expected = {"nights": "kept or rebuilt", "stopped": "kept or rebuilt", "summed": "would be lost", "divided": "for seconds"}
+        wait_until(lambda: (found := breaks(c)).keys() == expected.keys() and all(words in found[name] for name, words in expected.items()),
+                   60, lambda: f"the check names {breaks(c)}")
         assert "upgrade finish" in c.run("weirctl", "sql", "update", "total", "-", stdin=texts["total"], check=False).stderr
         put_and_expect(c, total=(1, 200), nights=(259200,), summed=(1, 2 * 259200))
         assert {describe(c, name)["version"] for name in texts} == {1} and not problems(c) and "_weir_sql" in streams(c)
