@@ -81,5 +81,5 @@ def type_on(hosts, heading, logs):
         for port in (9301, 9311, 9321, 9331, 9351):
             hosts[0].sh(f"curl -fsS --retry 10 --retry-connrefused http://10.0.0.{host.number}:{port}/healthz")
             hosts[0].sh(f"curl -sS -w '%{{http_code}}' http://10.0.0.{host.number}:{port}/metrics | grep -x 403")
-            host.sh(f"curl -fsS http://127.0.0.1:{port}/metrics")
+            hosts[0].sh(f"curl -fsS http://127.0.0.1:{port}/metrics")  # the guide installs curl only there
     return functions
