@@ -52,7 +52,11 @@ class Table(Topic):
         self.archive.wait("the archive has dropped the replaced records", is_freed)
 
     def wait_only_archived(self):
-        wait_until(lambda: all(sum(self.files.segments(broker).values()) < 1500 for broker in BROKERS), 90,
+        """The closed shard keeps only its BASE and SEAL, and each open one the segment with its newest BASE."""
+        def has_dropped(broker):
+            sizes = self.files.segments(broker)
+            return sum(size for (shard, _), size in sizes.items() if shard == 0) < 500 and sorted(shard for shard, _ in sizes if shard) == [1, 2]
+        wait_until(lambda: all(map(has_dropped, BROKERS)), 90,
                    lambda: f"brokers keep the chunks: {[self.files.segments(broker) for broker in BROKERS]}")
 
     def reconnect(self, archive, kafka):
