@@ -122,8 +122,8 @@ def restore_older_state(s):
     s.ctl("delivery", "target", "create", mistake := unique("mistake"), *s.store_options)
     restore_cluster(s, state)
     s.flows["table"].may_lose.update(range(marks["table"], max(s.flows["table"].may_lose)))
-    for name in s.flows.keys() & RECEIVERS:  # queues are as of that state's cut
-        s.flows[name].may_repeat.update(range(marks[name], max(s.flows[name].may_repeat)))
+    for name in s.flows.keys() & {*RECEIVERS, "kafka-group"}:  # queues and commits are as of that state
+        s.flows[name].may_repeat.update(range(marks[name], max(s.flows[name].may_lose)))
     expect(mistake not in s.ctl("delivery", "target", "list").stdout, "a later change is not undone")
 
 
