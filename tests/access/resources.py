@@ -417,8 +417,11 @@ class Scene(contextlib.ExitStack):
 
     @resource("DELIVERY")
     def rejecting_delivery(self):
-        """Its state is its rejected records."""
-        delivery = self.create_delivery("--stream {stream} --target {target} --interval 0ms --partition k=.none --prefix !{{{{partitionKeyFromQuery:k}}}}/")
+        """Its state is its rejected records. It has a name of its own, because a shared scene has `delivery` too."""
+        delivery = self.definition("firehose", "deliverystream/")
+        self.remove_later(f"weirctl delivery delete {delivery}")
+        self.run(f"weirctl delivery create {delivery} "
+                 "--stream {stream} --target {target} --interval 0ms --partition k=.none --prefix !{{partitionKeyFromQuery:k}}/")
         self.admin.kinesis.put_record(StreamName=self.stream.name, PartitionKey="k", Data=RECORD)
         delivery.state = lambda: self.run(f"weir rejected list --delivery {delivery}")
         wait_for("a rejected record", 60, delivery.state)
