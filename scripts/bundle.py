@@ -55,9 +55,9 @@ def unpack(packages: Path, scratch: Path, root: Path) -> None:
         unit.write_text(unit.read_text().replace("/usr/bin/weir", "/opt/weir/bin/weir"))
 
 
-def libraries_of(*programs: Path, first: str = "") -> list[tuple[str, str]]:
-    """The names and paths of all that they load. The folder `first` goes before those of ld.so.conf."""
-    found = sorted(set(re.findall(r"(\S+) => (\S+)", run("env", f"LD_LIBRARY_PATH={first}", "ldd", *programs))))
+def libraries_of(*programs: Path) -> list[tuple[str, str]]:
+    """The names and paths of all that they load."""
+    found = sorted(set(re.findall(r"(\S+) => (\S+)", run("ldd", *programs))))
     for name, path in found:
         if not path.startswith("/"):
             sys.exit(f"bundle: {name} is not installed")
@@ -69,6 +69,12 @@ def package_of(library: Path) -> str:
     return run("dpkg-query", "--search", "*" + str(library.resolve()).removeprefix("/usr")).splitlines()[-1].split(": ")[0]
 
 
+def debians_copy(name: str) -> str:
+    """The file of libgcc or libstdc++ that a package has. A newer compiler may have put its own first, or turned the link to it."""
+    owned = re.findall(r": (/\S+)$", run("dpkg-query", "--search", f"*/{platform.machine()}-linux-gnu/{name}*"), re.M)
+    return next(path for path in owned if "/gdb/" not in path and not Path(path).is_symlink())
+
+
 def add_libraries(root: Path) -> None:
     """Copies what the programs load, each with its licence."""
     licences, notice = root / "licenses", NOTICE
@@ -77,8 +83,8 @@ def add_libraries(root: Path) -> None:
     (root / "share/weir-console").rmdir()
     shutil.copy(TREE / "LICENSE", licences)
     (root / "lib/weir").mkdir()
-    # A newer compiler may have put its own libgcc and libstdc++ before Debian's.
-    for name, path in libraries_of(*root.glob("bin/*"), first=f"/usr/lib/{platform.machine()}-linux-gnu"):
+    for name, found in libraries_of(*root.glob("bin/*")):
+        path = debians_copy(name) if name in FROM_THE_SYSTEM else found
         package, source = run("dpkg-query", "--show", "--showformat=${Package} ${source:Package}=${source:Version}", package_of(Path(path))).split()
         if package != "libc6":
             shutil.copy(path, root / "lib/weir" / name)
