@@ -10,7 +10,7 @@ import sqlite3
 import time
 
 import pytest
-from harness import ACCOUNT, attempt, policy, wait_for, wait_until
+from harness import ACCOUNT, attempt, patient, policy, wait_for, wait_until
 from harness.flows import crash
 from harness.load import Load
 from harness.sql import start_later
@@ -264,3 +264,18 @@ def test_a_year_comes_in_pages(own_cluster):
     assert {row["name"]: row["shard_hours"] for row in year()} == {f"s{n}": 365 * 24 for n in names}
     assert [(row["team"], row["put_bytes"]) for row in year("--by", "team", "--every", "day")] == [(f"t{n}", 40 * 10**11) for n in range(3)] * 365
     assert cluster.json("weirctl", "usage", "--from", "500d")["total"]["shard_hours"] == len(names) * 400 * 24
+
+
+def test_a_deleted_stream_is_charged_once_across_a_failover(own_cluster):
+    creating = time.time()
+    own_cluster.create("gone", 2)
+    created = time.time()
+    report(own_cluster)  # the next commit of all levels is minutes away
+    time.sleep(10)
+    deleting = time.time()
+    own_cluster.run("weirctl", "stream", "delete", "gone")
+    deleted = time.time()
+    time.sleep(patient(2))
+    crash(own_cluster, own_cluster.active_controller())
+    row, = (row for row in report(own_cluster)["rows"] if row["name"] == "gone")
+    assert 0.99 * (deleting - created) <= row["shard_hours"] * 3600 / 2 <= 1.01 * (deleted - creating)

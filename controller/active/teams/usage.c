@@ -11,7 +11,7 @@
 enum {
     BATCH_ROWS = 1500, /* with one more report, and the longest names, it fits into a command */
     BATCHES_MAX = 200, /* then brokers keep their reports */
-    /* From one commit to the next: for a caller or a deletion, for new counts, and without news. Each
+    /* From one commit to the next: for a caller or a new level, for new counts, and without news. Each
      * account adds a millisecond to the first, and ten to the second. */
     COMMIT_SOON_MS = 200,
     COMMIT_BUSY_MS = 5000,
@@ -28,6 +28,7 @@ struct usage_batch {
     size_t mark_count, mark_capacity;
     uint64_t levels_ms;
     bool is_closed;
+    bool is_final; /* only the last charges of deleted streams */
     struct list readers; /* are answered when it is stored */
     struct pipeline_request request;
 };
@@ -61,6 +62,19 @@ struct usage_levels *usage_levels_of(const struct controller *c)
 /* ---- batches ---- */
 
 /* NULL: out of memory. */
+static struct usage_batch *add_usage_batch(struct controller *c, struct list *before)
+{
+    struct usage_batch *batch = calloc(1, sizeof(*batch));
+    if (batch != NULL) {
+        batch->controller = c;
+        list_init(&batch->readers);
+        list_push(before, &batch->link);
+        usage_state_of(c)->batch_count++;
+    }
+    return batch;
+}
+
+/* NULL: out of memory. */
 static struct usage_batch *open_usage_batch(struct controller *c)
 {
     struct usage_state *own = usage_state_of(c);
@@ -71,12 +85,26 @@ static struct usage_batch *open_usage_batch(struct controller *c)
             return last;
         }
     }
-    struct usage_batch *batch = calloc(1, sizeof(*batch));
+    return add_usage_batch(c, &own->batches);
+}
+
+/* A closed batch just before the open one, which is not submitted yet. NULL: out of memory. */
+static struct usage_batch *final_usage_batch(struct controller *c)
+{
+    struct usage_state *own = usage_state_of(c);
+    struct list *end = &own->batches;
+    if (!list_empty(end) && !CONTAINER_OF(end->prev, struct usage_batch, link)->is_closed) {
+        end = end->prev;
+    }
+    if (end->prev != &own->batches && !(own->is_submitted && end->prev == own->batches.next)) {
+        struct usage_batch *last = CONTAINER_OF(end->prev, struct usage_batch, link);
+        if (last->is_final && last->sheet.count < BATCH_ROWS) {
+            return last;
+        }
+    }
+    struct usage_batch *batch = add_usage_batch(c, end);
     if (batch != NULL) {
-        batch->controller = c;
-        list_init(&batch->readers);
-        list_push(&own->batches, &batch->link);
-        own->batch_count++;
+        batch->is_closed = batch->is_final = true;
     }
     return batch;
 }
@@ -94,6 +122,15 @@ void usage_charge(struct controller *c, const Weir__UsageRow *row)
     if (batch != NULL) {
         (void)usage_sheet_add(&batch->sheet, row);
         usage_state_of(c)->has_news = true;
+    }
+}
+
+void usage_charge_final(struct controller *c, const Weir__UsageRow *row)
+{
+    struct usage_batch *batch = final_usage_batch(c);
+    if (batch != NULL) {
+        (void)usage_sheet_add(&batch->sheet, row);
+        duty_by(c, DUTY_USAGE, controller_now(c) + COMMIT_SOON_MS);
     }
 }
 

@@ -9,6 +9,8 @@
 
 /* Copies the row, whose hour is set. */
 void usage_charge(struct controller *c, const Weir__UsageRow *row);
+/* The same for a deleted stream. It is stored soon, without the levels of all other resources. */
+void usage_charge_final(struct controller *c, const Weir__UsageRow *row);
 /* A level has changed in a way that a successor could not tell from the metadata. */
 void usage_store_soon(struct controller *c);
 

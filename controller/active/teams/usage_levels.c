@@ -55,6 +55,7 @@ struct level_account {
     uint64_t weigh_ms;   /* when to compute that again; 0: it never was */
     Weir__UsageRow__Kind kind;
     char *name, *team; /* owned */
+    bool is_deleted;
 };
 
 struct level_group {
@@ -83,7 +84,7 @@ static void charge_level(struct controller *c, struct level_account *account, en
         row.hour = (uint32_t)hour;
         row.amounts = amounts;
         row.n_amounts = USAGE_UNITS;
-        usage_charge(c, &row);
+        (account->is_deleted ? usage_charge_final : usage_charge)(c, &row);
     }
 }
 
@@ -143,6 +144,15 @@ static void close_account(struct controller *c, struct level_group *group,
     charge_account(c, account);
     free_account(group, account);
     usage_levels_of(c)->accounts--;
+}
+
+static void close_deleted(struct controller *c, struct level_group *group, uint64_t stream)
+{
+    struct level_account *account = (struct level_account *)idmap_find(&group->accounts, stream);
+    if (account != NULL) {
+        account->is_deleted = true;
+        close_account(c, group, account);
+    }
 }
 
 /* Opens it if it is new, or has another team now. NULL: out of memory. */
@@ -313,6 +323,10 @@ static bool find_payer(struct controller *c, const struct db_stream *stream, str
 static void sample_stream(struct controller *c, struct level_group *group,
                           const struct db_stream *stream, uint64_t *budget)
 {
+    if (stream->state == DB_STREAM_DELETING) {
+        close_deleted(c, group, stream->id);
+        return;
+    }
     AUTO(arena_release) struct arena arena = {0};
     const Weir__StreamAttributes *attributes = watch_attributes(c->watch, stream->id);
     Weir__UsageRow owner;
@@ -358,11 +372,7 @@ void usage_levels_applied(struct controller *c, const struct db_changes *changes
         }
     }
     for (size_t i = 0; group != NULL && i < changes->deleted_streams.count; i++) {
-        struct idmap_node *node = idmap_find(&group->accounts, changes->deleted_streams.id[i]);
-        if (node != NULL) {
-            close_account(c, group, (struct level_account *)node);
-            usage_store_soon(c);
-        }
+        close_deleted(c, group, changes->deleted_streams.id[i]);
     }
 }
 
