@@ -28,7 +28,7 @@ struct usage_batch {
     size_t mark_count, mark_capacity;
     uint64_t levels_ms;
     bool is_closed;
-    bool is_final; /* only the last charges of deleted streams */
+    bool is_final;       /* only the last charges of deleted streams */
     struct list readers; /* are answered when it is stored */
     struct pipeline_request request;
 };
