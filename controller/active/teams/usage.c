@@ -130,7 +130,7 @@ void usage_charge_final(struct controller *c, const Weir__UsageRow *row)
     struct usage_batch *batch = final_usage_batch(c);
     if (batch != NULL) {
         (void)usage_sheet_add(&batch->sheet, row);
-        duty_by(c, DUTY_USAGE, controller_now(c) + COMMIT_SOON_MS);
+        duty_at(c, DUTY_USAGE, controller_now(c));
     }
 }
 

@@ -19,6 +19,7 @@ void usage_store_soon(struct controller *c);
 /* A zeroed struct is empty. */
 struct usage_levels {
     struct idmap groups;
+    uint64_t deleted_ms; /* of the last stream that was deleted */
     uint64_t floor_ms; /* what is found at the first look is charged from then on; 0: before that */
     uint64_t began_ms; /* the time of that look */
     uint64_t accounts;

@@ -151,6 +151,7 @@ static void close_deleted(struct controller *c, struct level_group *group, uint6
     struct level_account *account = (struct level_account *)idmap_find(&group->accounts, stream);
     if (account != NULL) {
         account->is_deleted = true;
+        usage_levels_of(c)->deleted_ms = controller_clock_ms(c);
         close_account(c, group, account);
     }
 }
@@ -327,6 +328,7 @@ static void sample_stream(struct controller *c, struct level_group *group,
         close_deleted(c, group, stream->id);
         return;
     }
+    const bool is_new = idmap_find(&group->accounts, stream->id) == NULL;
     AUTO(arena_release) struct arena arena = {0};
     const Weir__StreamAttributes *attributes = watch_attributes(c->watch, stream->id);
     Weir__UsageRow owner;
@@ -337,6 +339,9 @@ static void sample_stream(struct controller *c, struct level_group *group,
             : NULL;
     if (account == NULL) {
         return;
+    }
+    if (is_new && stream->created_ms < usage_levels_of(c)->deleted_ms) {
+        usage_store_soon(c); /* after an undo, a successor would charge its past again */
     }
     bool is_plain = owner.kind == USAGE_KIND(STREAM);
     uint64_t shards = is_plain || stream_is_exchange(stream->name) ? billed_shards(c, stream) : 0;
