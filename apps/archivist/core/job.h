@@ -109,6 +109,7 @@ struct archive_packs {
     } * fragments; /* by shard and begin */
     size_t fragment_count, fragment_capacity;
     struct archive_name withheld[2]; /* the newest that are denied, or have lost batches; or "" */
+    size_t withheld_count;
 };
 /* Only those that RESTORING rows lack, from all lines. It needs no row or tenure. */
 NODISCARD enum status archive_packs_load(struct archive_job *job, struct archive_packs *out);

@@ -218,6 +218,7 @@ static enum status load_pack(struct loading *loading, const struct listed_pack *
     bool is_incomplete = has_lost_batches(name, status) && !has_sources;
     status = status == STATUS_CORRUPT ? derive_directory(job, name, &directory) : status;
     if ((status == STATUS_DENIED || is_incomplete) && job_knows_line(job, pack->line)) {
+        loading->out->withheld_count++;
         if (archive_name_time(name) > archive_name_time(withheld[0].text)) {
             withheld[1] = withheld[0];
             withheld[0] = pack->ref.name;
@@ -316,7 +317,7 @@ enum status packs_load_shard(struct archive_job *job, struct archive_packs *out)
 enum status packs_check_withheld(struct archive_job *job, const struct archive_packs *packs)
 {
     const struct archive_row *row = &job->row;
-    const char *withheld = packs->withheld[0].text;
+    bool is_in[2] = {false}; /* then its last batches there lie behind the damage */
     uint64_t newest_ms = row->tip.last_ms;
     ARRAY_SEARCH(size_t, first, packs->fragment_count,
                  packs->fragments[first].fragment.shard < row->shard);
@@ -324,10 +325,13 @@ enum status packs_check_withheld(struct archive_job *job, const struct archive_p
     for (; end < packs->fragment_count && packs->fragments[end].fragment.shard == row->shard;
          end++) {
         const char *name = packs->packs[packs->fragments[end].pack].name.text;
-        if (strcmp(name, packs->withheld[0].text) == 0) {
-            withheld = packs->withheld[1].text; /* its last batches there lie behind the damage */
-        }
+        is_in[0] |= strcmp(name, packs->withheld[0].text) == 0;
+        is_in[1] |= strcmp(name, packs->withheld[1].text) == 0;
     }
+    if (is_in[0] && is_in[1] && packs->withheld_count == 2) {
+        return STATUS_OK;
+    }
+    const char *withheld = packs->withheld[is_in[0]].text;
     for (size_t at = first; at < end; at++) {
         const char *name = packs->packs[packs->fragments[at].pack].name.text;
         if (archive_name_line(name) == archive_name_line(withheld)) {
