@@ -77,9 +77,9 @@ def type_on(hosts, heading, logs):
         for host, result in zip(hosts, results):
             expect(result.returncode == 0, result.returncode and f"host {host.number}: {commands}{result.stdout[-800:]}{result.stderr[-1500:]}{logs(host)}")
     expect("hello" in check(results[0].stdout).splitlines(), f"the record is not shown: {results[0].stdout}")
-    for host in hosts:
-        for port in (9301, 9311, 9321, 9331, 9351):
+    for port in (9301, 9311, 9321, 9331, 9351):
+        hosts[0].sh(f"curl -fsS --retry 10 --retry-connrefused http://127.0.0.1:{port}/metrics")  # the guide installs curl only there
+        for host in hosts:
             hosts[0].sh(f"curl -fsS --retry 10 --retry-connrefused http://10.0.0.{host.number}:{port}/healthz")
             hosts[0].sh(f"curl -sS -w '%{{http_code}}' http://10.0.0.{host.number}:{port}/metrics | grep -x 403")
-            hosts[0].sh(f"curl -fsS http://127.0.0.1:{port}/metrics")  # the guide installs curl only there
     return functions
