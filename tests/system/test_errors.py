@@ -70,7 +70,7 @@ def kcat(kafka, *arguments, stdin="", **settings):
 
 
 def java(kafka, command, *options):
-    brief = ["-Dkafka.default.api.timeout.ms=5000", "-Dkafka.request.timeout.ms=5000", "-Dkafka.max.block.ms=5000"]
+    brief = [f"-Dkafka.{name}.ms={patient(10_000):.0f}" for name in ("default.api.timeout", "request.timeout", "max.block")]
     return printed(*kafka_programs.java(*brief, *options), "obey", env=os.environ | kafka.environment(), stdin=command + "\n")
 
 
