@@ -251,7 +251,11 @@ static void check_range(const struct archive_row *row, bool allows_damage)
     while (offset < row->tip.end) {
         struct archive_reading reading = {.offset = offset, .max_bytes = ARCHIVE_BLOCK_BYTES};
         enum status status = read_at(&job, &reading);
-        if (status != STATUS_OK && !allows_damage) {
+        /* A22: a restored row keeps its swept head if all later ones have only expired records. */
+        bool is_swept = archive_row_range(row, ARCHIVE_DAMAGED, offset) != NULL &&
+                        world.cluster.old_line_count > 0 && row->head.line != world.cluster.line &&
+                        is_expired(log->batches[log_find(log, row->tip.end - 1)]);
+        if (status != STATUS_OK && !allows_damage && !is_swept) {
             fail("offset %llx of shard %u cannot be read: %s", (hex)offset, shard, job.error.text);
         }
         offset = status == STATUS_OK ? reading.next : max_u64(offset + 1, reading.damage.end);

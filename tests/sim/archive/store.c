@@ -29,6 +29,10 @@ static void carry_out(struct late_request request)
     request.object->is_there = request.is_put;
     request.object->is_flipped = request.object->is_cut = false;
     *(request.is_put ? &request.object->put_ms : &request.object->deleted_ms) = world.now_ms;
+    const char *name = request.object->name.text;
+    if (request.is_put && strstr(name, ".piece") != NULL) {
+        request.object->is_passed_over = archive_name_line(name) != world.cluster.line;
+    }
 }
 
 void store_deliver_late(void)

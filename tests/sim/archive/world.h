@@ -80,8 +80,10 @@ struct object {
     struct archive_name name;
     struct buf body; /* as the workers have written it */
     bool is_there, is_flipped, is_cut, is_withheld;
-    bool is_emptied;     /* with is_cut */
-    bool is_passed_over; /* a pack whose upload has failed, so a joined pack may hide it */
+    bool is_emptied; /* with is_cut */
+    /* No promise rests on it: a pack whose upload has failed, which a joined pack may hide, or a
+     * piece that arrived after its line was replaced, which a restore may not list. */
+    bool is_passed_over;
     uint64_t put_ms, deleted_ms;
 };
 
