@@ -191,6 +191,13 @@ void archive_row_start(struct archive_row *row, uint64_t since_ms, uint64_t new_
     row->since_ms = since_ms;
 }
 
+void archive_row_forget_resume(struct archive_row *row)
+{
+    if (row->state == ARCHIVE_RESTORING) {
+        row->resumed_end = 0;
+    }
+}
+
 void archive_row_restore(struct archive_row *row, bool is_whole)
 {
     row->mark = (struct archive_mark){0};

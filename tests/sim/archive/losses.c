@@ -276,6 +276,20 @@ static void repair(void)
     settle();
 }
 
+/* The cluster is lost again when its state has a rebuilt head, and nothing beyond that yet. */
+static void interrupt_restore(void)
+{
+    const struct archive_row *row = &world.cluster.rows[0];
+    for (uint32_t turn = 0; turn < 3 && row->head.line != world.cluster.line; turn++) {
+        worker_sync(&world.workers[0]);
+        task_step(&world.tasks[0][0]);
+    }
+    if (row->state == ARCHIVE_RESTORING && row->head.line == world.cluster.line) {
+        task_step(&world.tasks[0][LANE_STATE]);
+        CHECK(controllers_restore_all());
+    }
+}
+
 void losses_run(void)
 {
     world.has_losses = world.keeps_all = true;
@@ -298,6 +312,9 @@ void losses_run(void)
             empty_joined();
         }
         note_survivors();
+        if (!world.has_cuts && world.seed % 8 < 4) {
+            interrupt_restore();
+        }
         settle();
         give_back("/packs/"); /* the restore waits for them */
         settle();

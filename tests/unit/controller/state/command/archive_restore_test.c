@@ -5,6 +5,7 @@
 
 #include "base/cleanup.h"
 #include "lib/archive/wire.h"
+#include "proto/schema/command_version.h"
 #include "tests/support/test.h"
 #include "tests/unit/controller/state/command/archived.h"
 
@@ -228,6 +229,27 @@ TEST_IN(archived_set_up, rows_tear_down, a_shard_resumes_on_new_replicas_with_it
     assert_int_equal(db_resumes_restored(rows.db), 2);
     assert_int_equal(rows_broker(1).replicas + rows_broker(4).replicas + rows_broker(5).replicas,
                      4);
+}
+
+TEST_IN(archived_set_up, rows_tear_down, a_restore_of_an_unfinished_one_lists_all_lines)
+{
+    Weir__CmdVersionReached reached = WEIR__CMD_VERSION_REACHED__INIT;
+    Weir__Command command = WEIR__COMMAND__INIT;
+    command.kind_case = WEIR__COMMAND__KIND_VERSION_REACHED;
+    command.version_reached = &reached;
+    reached.version = COMMAND_VERSION_9;
+    assert_int_equal(rows_apply(&command), STATUS_OK);
+    assert_int_equal(archived_do(ACTION(STREAM_ON)), STATUS_OK);
+    archived_upload(0, tip);
+    restore(true);
+    add_empty_brokers();
+    assert_int_equal(archived_step(0, ARCHIVE_RESUME), STATUS_OK);
+    restore(true);
+    assert_int_equal(archived_row(0).resumed_end, tip.end);
+    restore(false);
+    assert_int_equal(archived_row(0).resumed_end, tip.end);
+    restore(true);
+    assert_int_equal(archived_row(0).resumed_end, 0);
 }
 
 TEST_IN(archived_set_up, rows_tear_down, a_shard_without_an_archive_begins_beyond_its_offsets)
