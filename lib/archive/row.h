@@ -170,7 +170,7 @@ void archive_row_drop(struct archive_row *row, uint64_t new_lease);
 /* Archiving is switched on: for a zeroed row with its shard and parents, or a dropped one. */
 void archive_row_start(struct archive_row *row, uint64_t since_ms, uint64_t new_lease);
 
-/* Comes before archive_row_restore() of the whole cluster. An unfinished restore may have written
+/* Comes before archive_row_restore() in a new line. An unfinished restore may have written
  * the head before it had read the older lines to their ends, so the next one must list them all. */
 void archive_row_forget_resume(struct archive_row *row);
 /* The controllers were restored from a backup; `is_whole`: and the brokers are lost, too. */

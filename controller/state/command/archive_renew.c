@@ -144,7 +144,7 @@ void archive_renew(struct db *db)
         site_arrive(db);
     }
     for (struct archive_row row = {0}; db_archive_next(db, row.shard, &row);) {
-        if (is_whole && settings->command_version >= COMMAND_VERSION_9) {
+        if (settings->command_version >= COMMAND_VERSION_9) {
             archive_row_forget_resume(&row);
         }
         archive_row_restore(&row, is_whole);

@@ -224,9 +224,7 @@ static void restore(const struct cluster *backup, bool is_whole)
     cluster->owns_old_lines = false;
     cluster->is_from_archive = is_whole;
     for (uint32_t i = 0; i < cluster->shard_count; i++) {
-        if (is_whole) {
-            archive_row_forget_resume(&cluster->rows[i]);
-        }
+        archive_row_forget_resume(&cluster->rows[i]);
         archive_row_restore(&cluster->rows[i], is_whole);
         controllers_changed(&cluster->rows[i]);
     }

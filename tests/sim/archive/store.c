@@ -28,11 +28,11 @@ static void carry_out(struct late_request request)
     note("%s %s", request.is_put ? "PUT" : "DELETE", request.object->name.text);
     request.object->is_there = request.is_put;
     request.object->is_flipped = request.object->is_cut = false;
-    *(request.is_put ? &request.object->put_ms : &request.object->deleted_ms) = world.now_ms;
     const char *name = request.object->name.text;
-    if (request.is_put && strstr(name, ".piece") != NULL) {
+    if (request.is_put && request.object->put_ms == 0 && strstr(name, ".piece") != NULL) {
         request.object->is_passed_over = archive_name_line(name) != world.cluster.line;
     }
+    *(request.is_put ? &request.object->put_ms : &request.object->deleted_ms) = world.now_ms;
 }
 
 void store_deliver_late(void)

@@ -246,9 +246,17 @@ TEST_IN(archived_set_up, rows_tear_down, a_restore_of_an_unfinished_one_lists_al
     assert_int_equal(archived_step(0, ARCHIVE_RESUME), STATUS_OK);
     restore(true);
     assert_int_equal(archived_row(0).resumed_end, tip.end);
+    restore(true);
+    assert_int_equal(archived_row(0).resumed_end, 0);
+
+    assert_int_equal(rows_add_broker(6, "a", 1), STATUS_OK);
+    assert_int_equal(rows_add_broker(7, "b", 1), STATUS_OK);
+    assert_int_equal(rows_add_broker(8, "c", 1), STATUS_OK);
+    assert_int_equal(archived_step(0, ARCHIVE_RESUME), STATUS_OK);
     restore(false);
     assert_int_equal(archived_row(0).resumed_end, tip.end);
     restore(true);
+    restore(false); /* only the controllers, from the middle of that */
     assert_int_equal(archived_row(0).resumed_end, 0);
 }
 
