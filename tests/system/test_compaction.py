@@ -179,6 +179,8 @@ def test_a_large_table_through_crashes(archive, kafka):
     cluster.local("up")
     assert topic.offsets() == topic.newest()
     assert [record["Data"] for record in topic.get_records()] == [topic.history[offset][1] for offset in topic.newest()]
+    wait_for("the logs are trimmed", 90, lambda: min(topic.log_starts()) > max(topic.history))
+    topic.write([(b"key-0", b"last")])  # the chunks of a leader that died in the last pass go with the next one
     files, live = Records(archive, topic.name), sum(len(topic.history[offset][1]) for offset in topic.newest())
     wait_for("the disks are freed", 90, lambda: all(sum(files.segments(broker).values()) < 1.2 * live for broker in BROKERS))
 
