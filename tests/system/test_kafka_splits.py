@@ -3,7 +3,9 @@ import collections
 import concurrent.futures
 import contextlib
 import itertools
+import os
 import shutil
+import signal
 import threading
 import time
 from pathlib import Path
@@ -147,6 +149,23 @@ def test_a_producer_gets_no_error_from_a_split(kafka):
             offsets += [result().base_offset for result in [p.send(batch_of(producer, len(offsets) + n)) for n in range(5)]]
         growth.result()
     assert offsets == list(range(len(offsets))) == list(contents(p))
+
+
+@pytest.mark.cluster(kafka=True, controllers=1, controller_settings=["broker-timeout=20s"])
+def test_a_slow_leader_keeps_its_partition_in_a_split(own_cluster, own_kafka):
+    cluster, kafka = own_cluster, own_kafka
+    p = Partition(kafka, topic := kafka.create_topic())
+    pid = cluster.pid(f"broker-{p.leader}")
+    with kafka.connect(p.leader % 3 + 1) as other:
+        os.kill(pid, signal.SIGSTOP)
+        try:
+            growth = other.send("CreatePartitions", topics=[{"name": topic, "count": 2, "assignments": None}], timeout_ms=30_000)
+            time.sleep(0.3)
+        finally:
+            os.kill(pid, signal.SIGCONT)
+        assert growth().results[0].error_code == 0
+    assert kafka.leader_id(kafka.wait_for_topic(topic, 2)) == p.leader
+    assert p.produce([b"x"]) == 0
 
 
 @pytest.mark.main

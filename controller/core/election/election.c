@@ -200,7 +200,8 @@ static enum status pursue_active(struct election *e, struct shard *s, uint64_t n
 /* The first two replies are a quorum; were the leader always one of them, the brokers that are a
  * little quicker would lead everything. So the preferred leader gets a moment to be the third; and
  * in a shard's first election everybody does, because its replicas are made by it. Longer, when
- * only their replies make a quorum without the leader that resigned. */
+ * only their replies make a quorum without the leader that resigned. Longest for the leader of a
+ * Kafka partition that is being split: the parent takes the writes until its children have leaders. */
 static bool waits_for_more(struct election *e, struct shard *s, uint64_t now_ms,
                            bool needs_resigned)
 {
@@ -212,6 +213,8 @@ static bool waits_for_more(struct election *e, struct shard *s, uint64_t now_ms,
         bool silent = !slot->replied && slot->asked && slot->id.broker != s->avoid;
         if (awaited && silent && reachable(e, slot->id) != NULL) {
             may_reply = true;
+            bool is_kept = s->row.keeps_preferred && slot->id.broker == s->row.preferred;
+            patience_ms = is_kept ? ELECTION_KEEP_MS : patience_ms;
         }
     }
     if (may_reply && s->waiting != WAITING_PREFERRED) {

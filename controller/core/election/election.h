@@ -53,6 +53,7 @@ enum {
     ELECTION_RESEND_MAX_MS = 4000, /* up to here */
     ELECTION_PROPOSE_MS = 1000,    /* a proposal that has not committed is made again */
     ELECTION_PATIENCE_MS = 20,     /* with a quorum, for the preferred leader's reply too */
+    ELECTION_KEEP_MS = 3000,       /* the same with `keeps_preferred` */
     ELECTION_AVOID_MS = 1000,    /* with a quorum that needs the resigned leader, for the others */
     ELECTION_RESTART_MS = 3000,  /* with a quorum that has a restarted replica, for the others */
     ELECTION_RESIGN_MS = 5000,   /* between elections that a shard's stalled leaders ask for */
@@ -77,7 +78,7 @@ struct election_row {
     struct replica_id leader; /* ACTIVE */
     uint64_t leader_boot;     /* ACTIVE (R6) */
     uint32_t preferred;       /* broker that should lead when all else is equal; 0: none */
-    bool keeps_preferred;     /* ... also if it leads more shards than the others */
+    bool keeps_preferred; /* ... also if it leads more shards than the others, or replies later */
 };
 
 /* One item of a FENCE_OK. */

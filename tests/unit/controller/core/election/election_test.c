@@ -134,6 +134,44 @@ TEST_IN(start, stop, the_preferred_leader_gets_a_moment_to_reply_and_no_more)
     EXPECT(STATUS_OK, (down(3)), "active shard 1 epoch 7 leader 1.1 boot 10 v1\n");
 }
 
+TEST_IN(start, stop, the_leader_of_a_partition_that_is_split_may_reply_late)
+{
+    all_up();
+    struct election_row row = new_row(1, ELECTION_ELECTING, 1);
+    row.preferred = 3;
+    row.keeps_preferred = true;
+    assert_int_equal(feed(row_input(&row)), STATUS_OK);
+    EXPECT(STATUS_OK, (report(1, 1, 0, 0)), "");
+    EXPECT(STATUS_OK, (report(2, 1, 0, 0)), "");
+    now_ms += ELECTION_KEEP_MS - 1;
+    EXPECT(STATUS_OK, (tick()), "");
+    EXPECT(STATUS_OK, (report(3, 1, 0, 0)), "active shard 1 epoch 1 leader 3.1 boot 30 v1\n");
+    row.epoch = 2;
+    assert_int_equal(feed(row_input(&row)), STATUS_OK);
+    EXPECT(STATUS_OK, (report(1, 2, 0, 0)), "");
+    EXPECT(STATUS_OK, (report(2, 2, 0, 0)), "");
+    now_ms += ELECTION_KEEP_MS;
+    EXPECT(STATUS_OK, (tick()), "active shard 1 epoch 2 leader 1.1 boot 10 v1\n");
+    row.epoch = 3;
+    assert_int_equal(feed(row_input(&row)), STATUS_OK);
+    EXPECT(STATUS_OK, (report(1, 3, 0, 0)), "");
+    EXPECT(STATUS_OK, (report(2, 3, 0, 0)), "");
+    EXPECT(STATUS_OK, (down(3)), "active shard 1 epoch 3 leader 1.1 boot 10 v1\n");
+}
+
+TEST_IN(start, stop, a_split_does_not_wait_long_for_a_follower)
+{
+    all_up();
+    struct election_row row = new_row(1, ELECTION_ELECTING, 1);
+    row.preferred = 3;
+    row.keeps_preferred = true;
+    assert_int_equal(feed(row_input(&row)), STATUS_OK);
+    EXPECT(STATUS_OK, (report(1, 1, 0, 0)), "");
+    EXPECT(STATUS_OK, (report(3, 1, 0, 0)), "");
+    now_ms += ELECTION_PATIENCE_MS;
+    EXPECT(STATUS_OK, (tick()), "active shard 1 epoch 1 leader 3.1 boot 30 v1\n");
+}
+
 TEST_IN(start, stop, a_lost_broker_s_shards_are_spread_before_any_of_them_commits)
 {
     all_up();
