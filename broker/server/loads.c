@@ -107,7 +107,8 @@ struct traffic {
         Weir__Traffic traffic;
     } shard[TRAFFIC_BUSY_MAX + TRAFFIC_LARGE_MAX];
     Weir__LoadedShard *shards[TRAFFIC_BUSY_MAX + TRAFFIC_LARGE_MAX];
-    Weir__ShardSize size[LOADS_IN_MESSAGE], *sizes[LOADS_IN_MESSAGE];
+    Weir__ShardSize size[LOADS_IN_MESSAGE], *sizes[LOADS_IN_MESSAGE], *refusals[LOADS_IN_MESSAGE];
+    size_t size_count;
     uint64_t gaps[GAP_VALUES_IN_MESSAGE];
     size_t gap_values;
     uint64_t *arrivals; /* NULL until a shard needs it */
@@ -245,22 +246,47 @@ static void add_arrivals(const struct loads *l, struct traffic *t, struct shard 
     }
 }
 
-/* Of the shards led here that have changed, and of idle ones in turn. */
+static Weir__ShardSize *begin_size(struct traffic *t, const struct shard *shard)
+{
+    const struct shard_refusal refusal = shard_last_refusal(shard);
+    Weir__ShardSize *out = &t->size[t->size_count++];
+    weir__shard_size__init(out);
+    out->shard = shard->id;
+    out->refused_offset = refusal.offset;
+    out->refused_ordinal = refusal.ordinal;
+    out->refused_ms = refusal.ms;
+    return out;
+}
+
+/* Followers serve reads too, such as a reader's first one if the follower connects before the leader. */
+static void add_refusal(struct traffic *t, const struct shard *shard)
+{
+    enum { RECENT_MS = 30 * 1000 };
+    const struct shard_refusal refusal = shard_last_refusal(shard);
+    if ((refusal.offset != 0 || refusal.ordinal != 0) && refusal.ms < RECENT_MS) {
+        t->refusals[t->message.n_refusals++] = begin_size(t, shard);
+    }
+}
+
+/* Of the shards that have changed, and of idle ones in turn. */
 static void add_sizes(struct loads *l, struct traffic *t)
 {
     enum { READ_BUDGET_BYTES = 8 * 1024 * 1024 };
     t->read_budget_bytes = READ_BUDGET_BYTES;
     t->message.sizes = t->sizes;
+    t->message.refusals = t->refusals;
     l->round += l->has_failed;
     shards_sweep(l->shards, SHARD_TASK_SIZES, l->has_failed ? UINT32_MAX : SHARDS_PER_SWEEP);
     FOR_EACH_DUE (shard, l->shards, SHARD_TASK_SIZES) {
         if (!shard->open) {
+            add_refusal(t, shard);
+            if (t->size_count == LOADS_IN_MESSAGE) {
+                return;
+            }
             continue;
         }
         report_unknown_seal(l, shard);
-        Weir__ShardSize *out = &t->size[t->message.n_sizes];
-        weir__shard_size__init(out);
-        out->shard = shard->id;
+        Weir__ShardSize *out = begin_size(t, shard);
         struct log_records records = shard_log_records(shard->log, shard->commit, shard->seal_end);
         out->start = shard_first(shard);
         out->local_start = shard->log_start;
@@ -276,14 +302,10 @@ static void add_sizes(struct loads *l, struct traffic *t)
         out->has_ordinals = api_partition_bounds(l->api, shard, &bounds);
         out->first_ordinal = bounds.first;
         out->next_ordinal = bounds.next;
-        const struct shard_refusal refusal = shard_last_refusal(shard);
-        out->refused_offset = refusal.offset;
-        out->refused_ordinal = refusal.ordinal;
-        out->refused_ms = refusal.ms;
         out->removed_end = shard_removed_end(shard);
         add_arrivals(l, t, shard, out);
         t->sizes[t->message.n_sizes++] = out;
-        if (t->message.n_sizes == LOADS_IN_MESSAGE ||
+        if (t->size_count == LOADS_IN_MESSAGE ||
             t->arrival_values + ARRIVAL_VALUES_MAX > ARRIVAL_VALUES_IN_MESSAGE ||
             t->gap_values + GAPS_VALUES_MAX > GAP_VALUES_IN_MESSAGE) {
             return;

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/hash.h"
 #include "base/list.h"
@@ -14,6 +15,8 @@ enum {
     REQUEST_GAP_MS = 27 * 1000, /* above a long poll */
     REBALANCE_MS = 60 * 1000,
     REBALANCES_MAX = 10,
+    REPORT_DELAY_MS = 1000, /* a broker's report may have been under way for so long */
+    PLACE_SAMPLES = 6, /* a refusal waits up to 2 s for its report, and 2 s more for a sample */
 };
 _Static_assert((int)REQUEST_GAP_MS < (int)FLOW_STALLED_MS, "a single request is no stall");
 
@@ -25,10 +28,10 @@ struct period {
 
 struct place_history {
     struct {
-        uint64_t next, ms; /* `ms` is 0 if there is none */
-    } last, earlier;
-    uint64_t counted; /* the loss of the records below it */
-    uint64_t refused; /* the last refusal that it was compared with */
+        uint64_t next, ms;    /* `ms` is 0 if there is none */
+    } samples[PLACE_SAMPLES]; /* the newest first */
+    uint64_t counted;         /* the loss of the records below it */
+    uint64_t refused;         /* the last refusal that it was compared with */
     bool was_reported;
 };
 
@@ -194,18 +197,20 @@ static bool compare(struct lane_history *last, const struct flow_lane *lane, uin
 static uint64_t next_at_refusal(const struct place_history *h, const struct flow_place *place,
                                 uint64_t now_ms)
 {
-    if (h->last.ms == 0 || place->still_ms > place->refused_ms) {
-        return place->next;
+    const uint64_t ago_ms = place->refused_ms + REPORT_DELAY_MS;
+    uint64_t next = place->next, next_ago_ms = place->still_ms;
+    for (size_t i = 0; i < PLACE_SAMPLES && h->samples[i].ms != 0 && next_ago_ms <= ago_ms; i++) {
+        next = h->samples[i].next;
+        next_ago_ms = now_ms - h->samples[i].ms;
     }
-    return h->earlier.ms == 0 || now_ms - h->last.ms > place->refused_ms ? h->last.next
-                                                                         : h->earlier.next;
+    return next;
 }
 
 /* Whether records that the lane had not checkpointed have gone since the last sample.
  *
  * Samples alone cannot tell. Suppose that a lane was at 10, and now both it and the first record are
  * at 50. It may have read up to 50 and then deleted what it had read, as Kafka Streams does. Or it was
- * passed, skipped to 50 and committed. Only in that case has the leader refused a reader. */
+ * passed, skipped to 50 and committed. Only in that case has a broker refused a reader. */
 static bool is_passed(struct place_history *h, const struct flow_place *place, uint64_t now_ms)
 {
     const uint64_t gone = max_u64(place->removed, place->refused);
@@ -215,9 +220,9 @@ static bool is_passed(struct place_history *h, const struct flow_place *place, u
         h->refused = place->refused;
     }
     h->counted = is ? gone : h->counted;
-    h->earlier = h->last;
-    h->last.next = place->next;
-    h->last.ms = now_ms;
+    memmove(h->samples + 1, h->samples, sizeof(h->samples) - sizeof(h->samples[0]));
+    h->samples[0].next = place->next;
+    h->samples[0].ms = now_ms;
     return is;
 }
 

@@ -4,6 +4,7 @@ import json
 import os
 import re
 import shlex
+import signal
 import time
 
 import confluent_kafka
@@ -300,6 +301,34 @@ def test_a_partition_with_records_and_no_owner_is_a_finding(cluster, kafka):
     poll("an owner ends the finding", 30, lambda: not finding(cluster, "app_idle", group.name))
 
 
+def delete_records(leader, topic, offset):
+    deleted = leader.call("DeleteRecords", timeout_ms=30000, topics=[{"name": topic, "partitions": [{"partition_index": 0, "offset": offset}]}])
+    assert deleted.topics[0].partitions[0].error_code == 0
+
+
+def gaps(cluster):
+    return set(re.findall(r"(\w+) has a gap", cluster.run("weirctl", "health", "--timeout", "30s", check=False).stdout))
+
+
+@pytest.mark.cluster(kafka=True, controllers=1, controller_settings=["broker-timeout=20s"])
+def test_a_consumer_that_skips_records_at_a_follower_has_a_gap(own_cluster, own_kafka):
+    cluster, kafka = own_cluster, own_kafka
+    topic = kafka.create_topic()
+    produce(kafka, topic, [b"x"] * 100)
+    cluster.wait_in_sync(topic)
+    cluster.run("weir", "consume", "resumed", topic, "--count", "30")
+    poll("it has been sampled", 30, lambda: re.search(
+        r'^weir_flow_waiting{flow="app/resumed".* 70$', cluster.run("weirctl", "metrics", "controller-1").stdout, re.MULTILINE))
+    pid = cluster.pid(f"broker-{kafka.leader_id(topic)}")
+    delete_records(kafka.leader(topic), topic, 50)
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        cluster.run("weir", "consume", "resumed", topic, "--count", "10")
+    finally:
+        os.kill(pid, signal.SIGCONT)
+    poll("health reports it", 60, lambda: gaps(cluster) == {"resumed"})
+
+
 @pytest.mark.cluster(kafka=True, controllers=1, controller_settings=SETTINGS)
 def test_only_the_consumers_that_a_deletion_passes_have_a_gap(own_cluster, own_kafka):
     cluster, kafka = own_cluster, own_kafka
@@ -314,24 +343,22 @@ def test_only_the_consumers_that_a_deletion_passes_have_a_gap(own_cluster, own_k
     leader = kafka.leader(topic)
 
     purging.commit(topic, 50)  # as Kafka Streams does it
-    time.sleep(0.3)
-    deleted = leader.call("DeleteRecords", timeout_ms=30000, topics=[{"name": topic, "partitions": [{"partition_index": 0, "offset": 50}]}])
-    assert (deleted.topics[0].partitions[0].error_code, fetch_error(leader, topic, 15)) == (0, OUT_OF_RANGE)
+    time.sleep(1.1)  # a commit in the second before a refusal may be that of the refused reader
+    delete_records(leader, topic, 50)
+    assert fetch_error(leader, topic, 15) == OUT_OF_RANGE
     quick.commit(topic, 51)
     cluster.run("weir", "consume", "resumed", topic, "--count", "10", check=False)
 
-    def gaps():
-        return set(re.findall(r"(\w+) has a gap", cluster.run("weirctl", "health", "--timeout", "30s", check=False).stdout))
-    poll("health reports those that were passed", 60, lambda: gaps() >= {"early", "resumed", "stopped", "quick"})
-    assert gaps() == {"early", "resumed", "stopped", "quick"}
+    poll("health reports those that were passed", 60, lambda: gaps(cluster) >= {"early", "resumed", "stopped", "quick"})
+    assert gaps(cluster) == {"early", "resumed", "stopped", "quick"}
 
     cluster.run("weirctl", "acknowledge", "kafka")
     cluster.run("weirctl", "acknowledge", "app")
     cluster.local("restart", "controller-1")
     poll("the next controller has the lags", 60, lambda: metric(cluster, "weir_flow_waiting", "purging") == [50])
-    expect_throughout(5, lambda: not gaps(), "an acknowledged loss is reported again")
+    expect_throughout(5, lambda: not gaps(cluster), "an acknowledged loss is reported again")
     Group(kafka, "new").commit(topic, 0)
-    poll("a loss that no controller has seen happen", 60, lambda: gaps() == {"new"})
+    poll("a loss that no controller has seen happen", 60, lambda: gaps(cluster) == {"new"})
 
 
 def test_short_lived_groups_are_only_listed(cluster, kafka):

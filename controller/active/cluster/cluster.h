@@ -81,8 +81,6 @@ struct stream_size {
 struct stream_size sizes_sum(const struct controller *c, const struct db_stream *stream);
 
 const struct lag *sizes_lag(const struct controller *c);
-/* How long ago the shard's leader refused a reader. */
-uint64_t sizes_refused_ms(const struct controller *c, const struct lag_shard *size);
 /* On one disk. False: without the shards that no leader has reported. */
 bool sizes_of_stream(const struct controller *c, const struct db_stream *stream,
                      uint64_t *out_bytes);

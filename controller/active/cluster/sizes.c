@@ -17,6 +17,14 @@ static struct lag *lag_of(const struct controller *c)
     return own->lag;
 }
 
+static void take_refusals(struct controller *c, const Weir__ShardSize *from)
+{
+    const uint64_t at_ms = controller_now(c) - min_u64(controller_now(c), from->refused_ms);
+    lag_report_refusals(lag_of(c), from->shard,
+                        (struct lag_refusal){.end = from->refused_offset, .at_ms = at_ms},
+                        (struct lag_refusal){.end = from->refused_ordinal, .at_ms = at_ms});
+}
+
 void sizes_report(struct controller *c, uint32_t broker, const Weir__BrokerLoad *in)
 {
     for (size_t i = 0; i < in->n_sizes; i++) {
@@ -35,15 +43,16 @@ void sizes_report(struct controller *c, uint32_t broker, const Weir__BrokerLoad 
                                         .has_ordinals = from->has_ordinals,
                                         .first_ordinal = from->first_ordinal,
                                         .next_ordinal = from->next_ordinal,
-                                        .removed_end = from->removed_end,
-                                        .refused_offset = from->refused_offset,
-                                        .refused_ordinal = from->refused_ordinal,
-                                        .refused_ms = from->refused_ms};
+                                        .removed_end = from->removed_end};
         if (row != NULL && row->leader.broker == broker) {
             status_ignore(lag_report(lag_of(c), &shard), "the next report follows soon");
             lag_report_arrivals(lag_of(c), from->shard, from->arrivals, from->n_arrivals);
+            take_refusals(c, from);
             duties_shard_reported(c, row, from->bytes);
         }
+    }
+    for (size_t i = 0; i < in->n_refusals; i++) {
+        take_refusals(c, in->refusals[i]);
     }
 }
 
@@ -66,11 +75,6 @@ uint64_t sizes_behind(const struct controller *c, uint64_t shard, uint64_t offse
 const struct lag *sizes_lag(const struct controller *c)
 {
     return lag_of(c);
-}
-
-uint64_t sizes_refused_ms(const struct controller *c, const struct lag_shard *size)
-{
-    return size->refused_ms + (controller_now(c) - size->reported_ms);
 }
 
 uint64_t sizes_log_start(const struct controller *c, uint64_t shard)

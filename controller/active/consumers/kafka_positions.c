@@ -170,9 +170,9 @@ static bool add_link_lag(const struct controller *c, uint64_t shard, const struc
     if (records > 0) {
         at->ms = lag_ordinal_behind_ms(sizes_lag(c), shard, next, controller_clock_ms(c));
     }
-    if (size->refused_ordinal > at->refused) {
-        at->refused = size->refused_ordinal;
-        at->refused_ms = sizes_refused_ms(c, size);
+    if (size->refused_ordinal.end > at->refused) {
+        at->refused = size->refused_ordinal.end;
+        at->refused_ms = controller_now(c) - size->refused_ordinal.at_ms;
     }
     return offset < link->first_offset &&
            kafka_records_between(link->first_offset, size->first_ordinal) == 0;

@@ -89,8 +89,8 @@ static struct flow_lane consumer_lane(const struct flows *all, uint64_t shard,
     if (size != NULL) {
         lane.place.is_reported = true;
         lane.place.removed = size->removed_end;
-        lane.place.refused = size->refused_offset;
-        lane.place.refused_ms = sizes_refused_ms(all->c, size);
+        lane.place.refused = size->refused_offset.end;
+        lane.place.refused_ms = controller_now(all->c) - size->refused_offset.at_ms;
     }
     return lane;
 }

@@ -99,7 +99,12 @@ enum status lag_report(struct lag *lag, const struct lag_shard *shard)
     if (shard->end < row->shard.end) {
         row->arrivals.count = 0; /* a forced recovery has taken records back */
     }
+    const struct lag_shard before = row->shard;
     row->shard = *shard;
+    if (shard->start >= before.start && shard->end >= before.end) {
+        row->shard.refused_offset = before.refused_offset;
+        row->shard.refused_ordinal = before.refused_ordinal;
+    }
     row->shard.gaps = gaps;
     row->shard.gap_values = values;
     arrivals_add(&row->arrivals, shard->end, shard->written_ms);
@@ -110,6 +115,18 @@ enum status lag_report(struct lag *lag, const struct lag_shard *shard)
         arrivals_add(row->ordinals, shard->next_ordinal, shard->written_ms);
     }
     return STATUS_OK;
+}
+
+void lag_report_refusals(struct lag *lag, uint64_t shard, struct lag_refusal offset,
+                         struct lag_refusal ordinal)
+{
+    struct row *row = find(lag, shard);
+    if (row != NULL && offset.end > row->shard.refused_offset.end) {
+        row->shard.refused_offset = offset;
+    }
+    if (row != NULL && ordinal.end > row->shard.refused_ordinal.end) {
+        row->shard.refused_ordinal = ordinal;
+    }
 }
 
 /* If 10 stored records follow a moment, and the shard has 500 ordinals in 100 stored records, it is

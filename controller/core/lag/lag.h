@@ -12,6 +12,12 @@
 
 #include "base/status.h"
 
+/* The newest record that a reader has asked for in vain. */
+struct lag_refusal {
+    uint64_t end;   /* where it ends; 0: there was none */
+    uint64_t at_ms; /* by the clock of `reported_ms` */
+};
+
 struct lag_shard {
     uint64_t shard;
     uint64_t start, end;        /* offsets: the oldest record that is kept; behind the newest */
@@ -23,8 +29,9 @@ struct lag_shard {
     uint64_t reported_ms; /* by any clock: it is only stored */
     bool has_ordinals;    /* it is a partition of a Kafka topic, with these offsets of Kafka's: */
     uint64_t first_ordinal, next_ordinal;
-    /* As in ShardSize. `refused_ms` is the time until `reported_ms`. */
-    uint64_t removed_end, refused_offset, refused_ordinal, refused_ms;
+    uint64_t removed_end; /* as in ShardSize */
+    struct lag_refusal refused_offset,
+        refused_ordinal; /* of any replica: see lag_report_refusals() */
 };
 
 struct lag;
@@ -40,6 +47,10 @@ void lag_sweep(struct lag *lag, bool (*is_needed)(uint64_t shard, void *context)
 NODISCARD enum status lag_report(struct lag *lag, const struct lag_shard *shard);
 /* After lag_report(): earlier moments that the leader knows, as ascending pairs of end and time. */
 void lag_report_arrivals(struct lag *lag, uint64_t shard, const uint64_t *values, size_t count);
+/* What any replica has refused. The highest ends are kept, until a leader's first or last record goes
+ * back. Ignored before the first lag_report(). */
+void lag_report_refusals(struct lag *lag, uint64_t shard, struct lag_refusal offset,
+                         struct lag_refusal ordinal);
 /* NULL: its leader has said nothing yet. */
 const struct lag_shard *lag_find(const struct lag *lag, uint64_t shard);
 

@@ -184,10 +184,37 @@ TEST(a_jump_is_a_loss_only_if_a_reader_was_refused_before_it)
 
     lane.place.refused = 100; /* another reader, after this one's commit */
     lane.place.refused_ms = 100;
-    lane.place.still_ms = 200;
+    lane.place.still_ms = 1200;
     assert_int_equal(dropped_at(150), 1);
     lane.place.still_ms = 0;
     assert_int_equal(dropped_at(151), 1);
+}
+
+TEST(a_report_that_was_under_way_makes_a_refusal_seem_later_than_the_jump)
+{
+    begin_at(10);
+    assert_int_equal(dropped_at(10), 0);
+    lane.place.removed = 50;
+    lane.place.refused = 11;
+    lane.place.refused_ms = 500;
+    lane.place.still_ms = 503;
+    assert_int_equal(dropped_at(51), 1);
+}
+
+TEST(a_refusal_is_compared_with_a_sample_from_before_it)
+{
+    begin_at(10);
+    assert_int_equal(dropped_at(10), 0);
+    for (int i = 0; i < 4; i++) {
+        assert_int_equal(dropped_at(51), 0);
+    }
+    lane.place.removed = 50;
+    lane.place.refused = 11; /* not this lane's reader */
+    lane.place.refused_ms = 2500;
+    assert_int_equal(dropped_at(52), 0);
+    lane.place.refused = 12;
+    lane.place.refused_ms = 5500;
+    assert_int_equal(dropped_at(53), 1);
 }
 
 TEST(a_loss_from_before_the_first_sample_is_dated_back)

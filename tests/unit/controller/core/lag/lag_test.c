@@ -24,6 +24,25 @@ TEST(a_record_is_as_old_as_the_first_moment_that_knew_it)
     lag_free(lag);
 }
 
+TEST(the_highest_refusal_of_any_replica_is_kept_until_records_come_back)
+{
+    struct lag *lag = lag_new();
+    lag_report_refusals(lag, 7, (struct lag_refusal){40, 1}, (struct lag_refusal){0});
+    assert_null(lag_find(lag, 7));
+    struct lag_shard said = {.shard = 7, .start = 50, .end = 100};
+    assert_int_equal(lag_report(lag, &said), STATUS_OK);
+    lag_report_refusals(lag, 7, (struct lag_refusal){32, 1000}, (struct lag_refusal){0, 1000});
+    assert_int_equal(lag_report(lag, &said), STATUS_OK);
+    lag_report_refusals(lag, 7, (struct lag_refusal){31, 2000}, (struct lag_refusal){16, 2000});
+    const struct lag_shard *kept = lag_find(lag, 7);
+    assert_true(kept->refused_offset.end == 32 && kept->refused_offset.at_ms == 1000);
+    assert_true(kept->refused_ordinal.end == 16 && kept->refused_ordinal.at_ms == 2000);
+    said.start = 1;
+    assert_int_equal(lag_report(lag, &said), STATUS_OK);
+    assert_true(kept->refused_offset.end == 0 && kept->refused_ordinal.end == 0);
+    lag_free(lag);
+}
+
 TEST(what_is_long_ago_stays_known)
 {
     struct lag *lag = lag_new();
