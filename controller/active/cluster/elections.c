@@ -83,8 +83,8 @@ static void feed_row(struct controller *c, const struct db_shard *shard)
         return; /* it waits to be restored from the archive */
     }
     struct election_row row = election_row_of(shard);
-    if (shard->lineage.state ==
-        DB_SHARD_WAITING) { /* a Kafka partition keeps its leader in a split */
+    /* A Kafka partition keeps its leader in a split. After a first leader, the parent may be sealed. */
+    if (shard->lineage.state == DB_SHARD_WAITING && !shard->granted) {
         const Weir__StreamAttributes *attributes =
             watch_attributes(c->watch, (uint32_t)(shard->id >> 32));
         row.keeps_preferred = attributes != NULL && attributes->kafka != NULL;
