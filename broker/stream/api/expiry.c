@@ -43,8 +43,10 @@ bool api_reject_expired(struct session_call *call, struct shard *shard, const st
 void api_note_passed(struct shard *shard, uint64_t offset)
 {
     const uint64_t first = shard_first(shard);
-    if (offset < first &&
-        (first > shard->log_start || offset < shard_log_dropped_end(shard->log))) {
+    /* A follower that was copied does not know whether there were records below its log. */
+    const bool is_dropped = offset < shard_log_dropped_end(shard->log) &&
+                            (shard->open || shard_log_dropped_end_is_exact(shard->log));
+    if (offset < first && (first > shard->log_start || is_dropped)) {
         shard_note_refusal(shard, (struct shard_refusal){.offset = offset + 1});
     }
 }

@@ -78,6 +78,12 @@ static struct row *add(struct lag *lag, uint64_t shard)
     return row;
 }
 
+/* A record that was refused can come back, as when the retention is raised. */
+static struct lag_refusal if_recent(struct lag_refusal refusal, uint64_t now_ms)
+{
+    return now_ms < refusal.at_ms + LAG_REFUSAL_MS ? refusal : (struct lag_refusal){0};
+}
+
 enum status lag_report(struct lag *lag, const struct lag_shard *shard)
 {
     size_t values = shard->gap_values < GAPS_VALUES_MAX ? shard->gap_values : GAPS_VALUES_MAX;
@@ -101,10 +107,8 @@ enum status lag_report(struct lag *lag, const struct lag_shard *shard)
     }
     const struct lag_shard before = row->shard;
     row->shard = *shard;
-    if (shard->start >= before.start && shard->end >= before.end) {
-        row->shard.refused_offset = before.refused_offset;
-        row->shard.refused_ordinal = before.refused_ordinal;
-    }
+    row->shard.refused_offset = if_recent(before.refused_offset, shard->reported_ms);
+    row->shard.refused_ordinal = if_recent(before.refused_ordinal, shard->reported_ms);
     row->shard.gaps = gaps;
     row->shard.gap_values = values;
     arrivals_add(&row->arrivals, shard->end, shard->written_ms);

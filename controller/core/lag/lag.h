@@ -12,6 +12,8 @@
 
 #include "base/status.h"
 
+enum { LAG_REFUSAL_MS = 30 * 1000 };
+
 /* The newest record that a reader has asked for in vain. */
 struct lag_refusal {
     uint64_t end;   /* where it ends; 0: there was none */
@@ -26,7 +28,7 @@ struct lag_shard {
     const uint64_t *gaps;       /* as in base/gaps.h; lag_report() copies them */
     size_t gap_values;
     uint64_t local_start; /* offsets below it may be unlisted gaps */
-    uint64_t reported_ms; /* by any clock: it is only stored */
+    uint64_t reported_ms; /* by any steady clock */
     bool has_ordinals;    /* it is a partition of a Kafka topic, with these offsets of Kafka's: */
     uint64_t first_ordinal, next_ordinal;
     uint64_t removed_end; /* as in ShardSize */
@@ -47,8 +49,8 @@ void lag_sweep(struct lag *lag, bool (*is_needed)(uint64_t shard, void *context)
 NODISCARD enum status lag_report(struct lag *lag, const struct lag_shard *shard);
 /* After lag_report(): earlier moments that the leader knows, as ascending pairs of end and time. */
 void lag_report_arrivals(struct lag *lag, uint64_t shard, const uint64_t *values, size_t count);
-/* What any replica has refused. The highest ends are kept, until a leader's first or last record goes
- * back. Ignored before the first lag_report(). */
+/* What any replica has refused. The highest ends are kept, and lag_report() forgets them once they
+ * are LAG_REFUSAL_MS old. Ignored before the first lag_report(). */
 void lag_report_refusals(struct lag *lag, uint64_t shard, struct lag_refusal offset,
                          struct lag_refusal ordinal);
 /* NULL: its leader has said nothing yet. */

@@ -24,7 +24,7 @@ TEST(a_record_is_as_old_as_the_first_moment_that_knew_it)
     lag_free(lag);
 }
 
-TEST(the_highest_refusal_of_any_replica_is_kept_until_records_come_back)
+TEST(the_highest_refusal_of_any_replica_is_kept_for_a_while)
 {
     struct lag *lag = lag_new();
     lag_report_refusals(lag, 7, (struct lag_refusal){40, 1}, (struct lag_refusal){0});
@@ -37,9 +37,9 @@ TEST(the_highest_refusal_of_any_replica_is_kept_until_records_come_back)
     const struct lag_shard *kept = lag_find(lag, 7);
     assert_true(kept->refused_offset.end == 32 && kept->refused_offset.at_ms == 1000);
     assert_true(kept->refused_ordinal.end == 16 && kept->refused_ordinal.at_ms == 2000);
-    said.start = 1;
+    said.reported_ms = 1000 + LAG_REFUSAL_MS;
     assert_int_equal(lag_report(lag, &said), STATUS_OK);
-    assert_true(kept->refused_offset.end == 0 && kept->refused_ordinal.end == 0);
+    assert_true(kept->refused_offset.end == 0 && kept->refused_ordinal.end == 16);
     lag_free(lag);
 }
 
