@@ -144,7 +144,7 @@ def strings_in_postgres(cluster, lake):
         wait_until(lambda: database.ask("SELECT count(*) FROM notes") == "2", 30, lambda: cluster.run("weirctl", "delivery", "list").stdout)
         got = database.ask("SELECT * FROM notes ORDER BY n").splitlines()
         expect(got == ['1|"007"|2026-02-01 10:00:00|2026-02-01', '3|{"a": 1}||'], got)
-        wait_until(lambda: any(b"'01/02/2026': the order" in path.read_bytes() for path in pathlib.Path(lake, "notes").rglob("notes-*")),
+        wait_until(lambda: any("the order of year, month and day is ambiguous" in message for message in error_messages(lake, "notes")),
                    30, "the ambiguous date is not in the backup")
         cluster.run("weirctl", "delivery", "delete", "notes")
 

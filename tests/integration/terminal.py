@@ -45,7 +45,7 @@ class Tests:
     def help(self):
         whole = self.c.run("weirctl", "help", "all").stdout
         part = self.c.run("weirctl", "stream", "create", "--help").stdout
-        expect(part.startswith("usage: weirctl stream create STREAM [OPTIONS]") and "--allow-fewer-zones   place" in part,
+        expect(part.startswith("usage: weirctl stream create STREAM [OPTIONS]") and "--allow-fewer-zones place" in " ".join(part.split()),
                f"weirctl stream create --help: {part}")
         expect(len(part) < len(whole) / 4, "weirctl stream create --help tells of everything")
         group = self.c.run("weirctl", "shard", check=False)

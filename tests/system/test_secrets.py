@@ -58,7 +58,7 @@ def test_the_query_of_a_subscriber_is_shown_only_to_its_author_and_managers(clus
 def test_a_read_that_waits_for_the_archive_is_decided_again(cluster, admin, subscribers):
     def respond(request):
         response = store.respond(request)
-        if "Range" in request.headers and SECRET.encode() in response[1] and is_armed.is_set():
+        if "Range" in request.headers and ".piece" in request.path and is_armed.is_set():
             is_held.set()
             is_revoked.wait(60)
         return response

@@ -110,18 +110,21 @@ def test_workers_take_renewed_credentials(cluster, admin, cloud):
     for target in "lake", "archive":
         deliver(cluster, stream, target)
 
-    def arrives(data):
-        wait_for("the record arrives", 90, lambda: all(cloud.has(bucket, data) for bucket in ("archive", "from-lake", "from-archive")))
-    arrives(put(admin, stream))
+    def archived():  # The objects are encrypted, so only their names show that they hold records.
+        return {name for name in cloud.store.named_bodies("archive") if name.endswith(".piece") or "/packs/" in name}
+
+    def arrives(earlier, data):
+        wait_for("the record arrives", 90, lambda: archived() - earlier and cloud.has("from-lake", data) and cloud.has("from-archive", data))
+    arrives(archived(), put(admin, stream))
     cloud.renew_files()
-    arrives(put(admin, stream))
+    arrives(archived(), put(admin, stream))
 
     cloud.token, cloud.expiry = "another", {}
-    data = put(admin, stream)
+    earlier, data = archived(), put(admin, stream)
     said = health_with(cluster, "InvalidIdentityToken") + cluster.log("delivery-1") + cluster.log("archivist-1")
     assert not re.search(r"web\+token|secret/|session=", said)
     cloud.renew_files()
-    arrives(data)
+    arrives(earlier, data)
     cluster.run("weir-archivist", "fetch-state", "--s3", cloud.url, "--bucket", "archive", "--out", f"{cluster.dir}/state",
                 "--credentials-file", f"{cluster.dir}/targets", "--target", "archive")
 
