@@ -66,6 +66,33 @@ static void run_for(struct world *w, uint64_t duration_ms, uint64_t trouble_ms)
     }
 }
 
+/* As in Kafka, a rebalance does not end while all members are static and none of them rejoins. */
+static bool waits_for_static_members(const struct world *w, uint32_t group)
+{
+    bool has_member = false;
+    for (const struct client *c = w->clients; c < w->clients + CLIENTS; c++) {
+        if (c->group != group || c->phase == CLIENT_DOWN) {
+            continue;
+        }
+        if (c->instance[0] == '\0' || c->flaw != FLAW_NEVER_REJOINS) {
+            return false;
+        }
+        has_member = true;
+    }
+    return has_member;
+}
+
+static void heal(struct world *w)
+{
+    run_for(w, HEALING_MS, 0);
+    for (struct client *c = w->clients; c < w->clients + CLIENTS; c++) {
+        if (c->phase != CLIENT_DOWN && waits_for_static_members(w, c->group)) {
+            c->flaw = FLAW_NONE;
+            run_for(w, HEALING_MS, 0);
+        }
+    }
+}
+
 static void run_seed(struct world *w, uint64_t seed, bool trace)
 {
     memset(w, 0, sizeof(*w));
@@ -80,7 +107,7 @@ static void run_seed(struct world *w, uint64_t seed, bool trace)
     }
     controller_open(w);
     run_for(w, FAULTS_MS, rng_between(&w->rng, 300, 4000));
-    run_for(w, HEALING_MS, 0);
+    heal(w);
     int32_t generations[GROUPS] = {0};
     for (uint32_t round = 0; round <= QUIET_FAILOVERS && w->violation[0] == '\0'; round++) {
         for (uint32_t g = 0; g < GROUPS; g++) {
