@@ -74,7 +74,8 @@ static bool waits_for_static_members(const struct world *w, uint32_t group)
         if (c->group != group || c->phase == CLIENT_DOWN) {
             continue;
         }
-        if (c->instance[0] == '\0' || c->flaw != FLAW_NEVER_REJOINS) {
+        if (c->instance[0] == '\0' || c->flaw != FLAW_NEVER_REJOINS ||
+            c->phase != CLIENT_CONSUMES) {
             return false;
         }
         has_member = true;
