@@ -45,6 +45,11 @@ def plaintext(cluster, path, body):
     return b"".join(parts)
 
 
+def names_with(cluster, store, bucket, text):
+    """The objects of an archive in a mock store that have the text."""
+    return [name for name, body in store.named_bodies(bucket).items() if text.encode() in plaintext(cluster, name, body)]
+
+
 def altered(cluster, path, body, plain):
     """The object `body` with another plaintext, as somebody with the cluster key could write it. It lacks the checksums."""
     cipher, chunks = _cipher(cluster, path, body[8:12]), []

@@ -1,6 +1,7 @@
 """Workers reach the listed hosts through a proxy, and all others directly, under the address guard."""
 import pytest
 from harness import unique, wait_for
+from harness.archive_cipher import names_with
 from harness.proxy import PASSWORD, Proxy
 from harness.store import Store
 from harness.tls import TlsServer, new_certificate
@@ -41,7 +42,7 @@ def test_deliveries_and_the_archive_pass_a_tunnel(cluster, proxy, tmp_path):
         proxy.denied.clear()
         cluster.run("weirctl", "archive", "set", "--target", "lake", "--bucket", "archive", "--lag", "1s")
         cluster.run("weirctl", "stream", "archive", "lake", "--allow-clear")
-        wait_for("the record arrives", 90, lambda: has(store, "raw", "lake") and has(store, "archive", "lake"))
+        wait_for("the record arrives", 90, lambda: has(store, "raw", "lake") and names_with(cluster, store, "archive", "record of lake"))
         wait_for("a state is fetched", 60, lambda: cluster.run(
             "weir-archivist", "fetch-state", "--s3", url, "--path-style", "--ca-file", str(certificate), "--bucket", "archive",
             "--out", str(tmp_path / "state"), "--proxy", proxy.url, "--proxy-hosts", "store.example", check=False).returncode == 0)

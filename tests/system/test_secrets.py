@@ -5,6 +5,7 @@ import threading
 import pytest
 
 from harness import policy, unique, wait_for
+from harness.archive_cipher import names_with
 from harness.store import Store
 
 pytestmark = pytest.mark.cluster(controllers=1, deliveries=1, archivists=1, settings=["segment-bytes=1MiB"])
@@ -58,7 +59,7 @@ def test_the_query_of_a_subscriber_is_shown_only_to_its_author_and_managers(clus
 def test_a_read_that_waits_for_the_archive_is_decided_again(cluster, admin, subscribers):
     def respond(request):
         response = store.respond(request)
-        if "Range" in request.headers and ".piece" in request.path and is_armed.is_set():
+        if "Range" in request.headers and is_armed.is_set() and request.path[1:] in names_with(cluster, store, "cold", SECRET):
             is_held.set()
             is_revoked.wait(60)
         return response

@@ -14,6 +14,7 @@ import botocore.awsrequest
 import botocore.credentials
 import pytest
 from harness import unique, wait_for
+from harness.archive_cipher import names_with
 from harness.store import Store
 from harness.subscriber import Subscriber
 from markdown import section
@@ -110,21 +111,19 @@ def test_workers_take_renewed_credentials(cluster, admin, cloud):
     for target in "lake", "archive":
         deliver(cluster, stream, target)
 
-    def archived():  # The objects are encrypted, so only their names show that they hold records.
-        return {name for name in cloud.store.named_bodies("archive") if name.endswith(".piece") or "/packs/" in name}
-
-    def arrives(earlier, data):
-        wait_for("the record arrives", 90, lambda: archived() - earlier and cloud.has("from-lake", data) and cloud.has("from-archive", data))
-    arrives(archived(), put(admin, stream))
+    def arrives(data):
+        wait_for("the record arrives", 90, lambda: cloud.has("from-lake", data) and cloud.has("from-archive", data))
+        wait_for("it is archived", 90, lambda: names_with(cluster, cloud.store, "archive", data))
+    arrives(put(admin, stream))
     cloud.renew_files()
-    arrives(archived(), put(admin, stream))
+    arrives(put(admin, stream))
 
     cloud.token, cloud.expiry = "another", {}
-    earlier, data = archived(), put(admin, stream)
+    data = put(admin, stream)
     said = health_with(cluster, "InvalidIdentityToken") + cluster.log("delivery-1") + cluster.log("archivist-1")
     assert not re.search(r"web\+token|secret/|session=", said)
     cloud.renew_files()
-    arrives(earlier, data)
+    arrives(data)
     cluster.run("weir-archivist", "fetch-state", "--s3", cloud.url, "--bucket", "archive", "--out", f"{cluster.dir}/state",
                 "--credentials-file", f"{cluster.dir}/targets", "--target", "archive")
 

@@ -7,6 +7,7 @@ from botocore.auth import S3SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 from harness import Subscriber, unique, wait_for
+from harness.archive_cipher import names_with
 from harness.store import Store
 
 pytestmark = pytest.mark.cluster(controllers=1, deliveries=1, archivists=1)
@@ -145,7 +146,7 @@ def test_deliveries_and_the_archive_ask_for_encryption(strict, cluster):
     strict.define(verb="update")  # as a script that rotates keys does
     cluster.run("weirctl", "archive", "set", "--target", strict.name, "--bucket", "archive", "--lag", "1s")
     cluster.run("weirctl", "stream", "archive", strict.name, "--allow-clear")
-    wait_for("the archive", 90, lambda: any(b"three" in body for body in strict.store.bodies("archive")))
+    wait_for("the archive", 90, lambda: names_with(cluster, strict.store, "archive", "three"))
 
     strict.encryption = {}
     strict.define("--sse", "none", verb="update")
