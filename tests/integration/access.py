@@ -310,7 +310,7 @@ def the_archive_honours_permissions_on_streams_and_targets(world):
     world.weirctl("delivery", "target", "create", "attic", "--folder", folder)
     world.cluster.create("old", 1)
     operator = user(world, "ned", managed="WeirOperator")
-    barred = user(world, "oda", allow("weir:*"), deny("kinesis:*", stream("old")), deny("weir:UseTarget"))
+    barred = user(world, "oda", allow(["weir:*", "kinesis:*"]), deny("kinesis:*", stream("old")), deny("weir:UseTarget"))
     barred.fails("weirctl archive set --target attic", says="weir:UseTarget")
     operator.fails("weirctl archive set --target attic", says="weir:UseTarget")
     world.weirctl("iam", "allow", "ned", "use", "attic")

@@ -128,7 +128,12 @@ CASE(a_description_shows_shards_key_and_archive)
     weir_stream_free(stream);
     OK(weir_archive_status(client, 0, &archive, &why));
     assert_string_equal(archive->target, "store");
-    assert_int_equal(archive->stream_count, 1);
+    size_t named = 0;
+    for (size_t i = 0; i < archive->stream_count; i++) {
+        named += archive->streams[i].local_s == 7200;
+    }
+    assert_int_equal(named, 1); /* the others have the default */
+    assert_true(archive->stream_count > 1);
     assert_false(weir_archive_is_withheld(archive));
     weir_archive_free(archive);
     const struct weir_archive_skip_options damaged = {.stream = "described"};
