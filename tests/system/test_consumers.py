@@ -128,8 +128,11 @@ def test_records_that_expire_around_a_split_are_reported(own_cluster, monkeypatc
         own_cluster.run("weirctl", "stream", "reshard", stream, "2")
         put(own_cluster, stream, ["unread"] * 40 * (stream == "child"))
     restart_later(own_cluster, monkeypatch, hours=2)
-    for stream in "none", "parent", "child":
+    for stream in "parent", "child", "none":
         put(own_cluster, stream, ["new"] * 40)
+        if stream == "none":  # A drop between a reader's start and its first read is reported, also if it had no records.
+            wait_for("the drops", 60, lambda: all(any(f"shard none/{shard}: records below" in own_cluster.log(name)
+                                                      for name in own_cluster.names()) for shard in (1, 2)))
         done = own_cluster.run("weir", "consume", stream, stream, "--count", "40")
         assert done.stdout.split() == ["new"] * 40
         assert ("retention" in done.stderr or "expired" in done.stderr) == (stream != "none"), done.stderr
