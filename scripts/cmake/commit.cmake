@@ -2,8 +2,11 @@
 cmake_minimum_required(VERSION 4.4)
 
 # A step of tests/run may build in a directory whose programs other steps are running. They must not be linked again for a new commit.
-if(OUT STREQUAL "$ENV{WEIR_TEST_KEEP_STAMP}" AND EXISTS "${OUT}")
-    return()
+if(EXISTS "${OUT}")
+    file(REAL_PATH "${OUT}" stamp)
+    if(stamp STREQUAL "$ENV{WEIR_TEST_KEEP_STAMP}")
+        return()
+    endif()
 endif()
 
 set(commit "$Format:%H$") # git archive fills this in

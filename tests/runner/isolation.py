@@ -63,7 +63,7 @@ def environment(step: Step, tree: Path, directory: Path) -> dict[str, str]:
         env.setdefault("CCACHE_DIR", os.path.expanduser(os.environ.get("XDG_CACHE_HOME", "~/.cache") + "/ccache"))
         env["HOME"] = str(directory / "home")
     if not step.prepares:
-        env["WEIR_TEST_KEEP_STAMP"] = str(tree / "build/release/commit.c")
+        env["WEIR_TEST_KEEP_STAMP"] = str((tree / "build/release/commit.c").resolve())
     if prefix_of(step):
         env["WEIR_TEST_ALONE"] = "1"
     path = [str(tree / "build/venv/bin"), str(tree / "build/tools/bin"), env.get("PATH", os.defpath), "/usr/sbin", "/sbin"]

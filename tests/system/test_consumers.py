@@ -130,7 +130,7 @@ def test_records_that_expire_around_a_split_are_reported(own_cluster, monkeypatc
     restart_later(own_cluster, monkeypatch, hours=2)
     for stream in "parent", "child", "none":
         put(own_cluster, stream, ["new"] * 40)
-        if stream == "none":  # A drop between a reader's start and its first read is reported, also if it had no records.
+        if stream == "none":  # A drop between a reader's start and its first read is reported, even if the segment had no records.
             wait_for("the drops", 60, lambda: all(any(f"shard none/{shard}: records below" in own_cluster.log(name)
                                                       for name in own_cluster.names()) for shard in (1, 2)))
         done = own_cluster.run("weir", "consume", stream, stream, "--count", "40")
