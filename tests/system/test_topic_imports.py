@@ -1,7 +1,9 @@
 """`weirctl topic import` and `export`, and messages for so many subscribers that a worker's end interrupts them."""
 import collections
 import json
+import os
 import re
+import signal
 import time
 from pathlib import Path
 
@@ -164,7 +166,7 @@ def test_the_refusal_names_a_limit_that_admits_the_whole_file(own_cluster, tmp_p
     assert cluster.json("weirctl", "topic", "import", topic, path) == {"added": 3000 - before, "existed": before, "differing": 0}
 
 
-@pytest.mark.parametrize("ending", ["kill", "term"])
+@pytest.mark.parametrize("ending", ["kill", "term", "term during a write"])
 def test_the_next_worker_continues_a_message_also_for_those_who_have_failed(own_cluster, subscribers, tmp_path, ending):
     """One in a hundred fails until the worker has ended. Progress passes them only because they have cursors."""
     def respond(request: object) -> int:
@@ -182,8 +184,18 @@ def test_the_next_worker_continues_a_message_also_for_those_who_have_failed(own_
     lines = (http(f"{subscriber.url}/{number}", **RAW, **({} if number % 100 else {"DeliveryPolicy": retries})) for number in range(100, 100 + count))
     cluster.run("weirctl", "topic", "import", topic, write(tmp_path / "in", *lines))
     cluster.run("weir", "topic", "publish", topic, stdin="first\n")
-    wait_for("most have it", 120, lambda: len(subscriber.accepted()) > count * 3 // 4)
-    cluster.local(ending, "delivery-1")
+    if ending == "term during a write":
+        wait_for("half have it", 120, lambda: len(subscriber.accepted()) > count // 2)
+        cluster.local("stop", "controller-1")
+        frozen_at = len(subscriber.accepted())
+        wait_for("the write is out of date", 30, lambda: len(subscriber.accepted()) > frozen_at + 650)
+        os.kill(cluster.pid("delivery-1"), signal.SIGTERM)
+        time.sleep(0.3)  # nothing shows that the handover has begun
+        os.kill(cluster.pid("controller-1"), signal.SIGCONT)
+        wait_for("the worker ends", 30, lambda: not os.path.exists(f"/proc/{cluster.pid('delivery-1')}"))
+    else:
+        wait_for("most have it", 120, lambda: len(subscriber.accepted()) > count * 3 // 4)
+        cluster.local(ending, "delivery-1")
     before, pause_s = len(subscriber.accepted()), 0
     assert before < count * 0.97
     cluster.local("start", "delivery-1")

@@ -85,7 +85,8 @@ static void on_written(struct cursor_call *call)
     }
     topics->stats.cursor_writes++;
     free_call(call);
-    if (has_more) {
+    /* A handover ends when no call is under way, and this one may have begun long before it. */
+    if (has_more || pass->leave_ms != 0) {
         cursors_write(pass);
     }
 }
