@@ -79,7 +79,7 @@ def records_stay_text(page):
 class Rejecting(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
         self.rfile.read(int(self.headers["Content-Length"]))
-        self.send_response_only(500)
+        self.send_response_only(400)
         self.end_headers()
         self.wfile.write(json.dumps({"errorMessage": TEXT}, ensure_ascii=False).encode())
 
@@ -99,7 +99,7 @@ def names_stay_text(page):
     with shop.traffic(cluster, source, [("reader", "named", "javascript:ran")]):  # a worker's name cannot contain markup
         for _ in with_and_without_policy(page):
             for path, shown in (("/streams/named/settings", "__proto__\t=cmd"), ("/streams/named/shards?shard=0", MARKUP),
-                                ("/consumers/reader", "javascript:ran"), ("/deliveries/rejected", MARKUP), ("/deliveries", MARKUP), ("/", "named"),
+                                ("/consumers/reader", "javascript:ran"), ("/rejected?delivery=rejected", MARKUP), ("/deliveries", "named"), ("/", "named"),
                                 ("/events", "named"), (f"/streams/named/shards?key={TEXT}", SHOWN), ("/queues/named", SHOWN)):
                 page.go(path)
                 only_text(page, shown)

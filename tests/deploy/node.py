@@ -18,7 +18,7 @@ from cluster import TOOLS, expect, not_installed
 IMAGES = os.path.join(CACHE, "kubernetes-images.tar")
 PLUGINS = "/usr/lib/cni"
 NODE, SOCKET = "node-1", "/run/containerd/containerd.sock"
-VOLUMES = 11  # one that is released is not used again
+VOLUMES = 12  # three sites of standby_chart; one that is released is not used again
 # What a kubelet sets for the whole machine. It gets files of its own instead.
 TUNABLES = ("vm/overcommit_memory", "vm/panic_on_oom", "kernel/panic", "kernel/panic_on_oops", "kernel/keys/root_maxkeys",
             "kernel/keys/root_maxbytes")

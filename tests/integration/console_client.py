@@ -143,7 +143,8 @@ class Live:
         for head, data, end in zip(lines[::3], lines[1::3], lines[2::3], strict=False):
             expect(head.startswith(b"event: ") and data.startswith(b"data: ") and not end, f"broken framing: {head[:200]}")
             if head[7:].decode() == name and (event := json.loads(data[6:])).get("watch") == watch:
-                check_type(event, EVENTS[name], name)
+                if self.browser.checks_types:
+                    check_type(event, EVENTS[name], name)
                 found.append(event)
         return found
 

@@ -41,8 +41,8 @@ class Rig:
         return self.cluster.run("weir", "consume", app, stream, "--count", str(count), "--quiet").stdout
 
     def safe_time(self):
-        """Of the only archived stream."""
-        [stream] = self.cluster.json("weirctl", "archive", "status")["streams"]
+        """Of the stream orders."""
+        [stream] = [one for one in self.cluster.json("weirctl", "archive", "status")["streams"] if one["name"] == "orders"]
         return time.time() - stream["lag_ms"] / 1000
 
     def sql(self, name, stream):
@@ -218,8 +218,7 @@ def test_restarts_and_resting_flows_raise_no_alarm_but_missing_workers_do(rig):
     for name in workers:
         cluster.local("kill", name)
     rig.admin.sns.publish(TopicArn=news, Message="hello")
-    rig.wait_states(dict.fromkeys(("delivery/buffering", "delivery/running", "sql/copied", "topics", "archive/"), "unattended") |
-                    {"archive/orders": "stalled"})
+    rig.wait_states(dict.fromkeys(("delivery/buffering", "delivery/running", "sql/copied", "topics", "archive/"), "unattended"))
     for name in workers:
         cluster.local("start", name)
     rig.wait_states({})

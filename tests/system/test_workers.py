@@ -9,6 +9,7 @@ import urllib.request
 import pytest
 
 from harness import unique, wait_for
+from harness.archive_cipher import plaintext
 from harness.base import FAKETIME, LOCAL
 from harness.store import Store
 
@@ -290,20 +291,24 @@ def test_tasks_are_yielded_by_a_worker_without_its_scratch_directory(cluster, st
 
 
 def test_shards_are_yielded_by_a_worker_without_the_store(cluster, start):
+    def archived():
+        paths = [second.mount / name for name in glob.glob("**/*.piece", root_dir=second.mount, recursive=True)]
+        return set(numbers_in(plaintext(cluster, path, path.read_bytes()) for path in paths))
+
     second = start("archivist-2")
     second.mount.mkdir()
     cluster.run("weirctl", "delivery", "target", "create", "cold", "--folder", MOUNT)
-    cluster.run("weirctl", "archive", "set", "--target", "cold", "--lag", "1s")
+    cluster.run("weirctl", "archive", "set", "--target", "cold", "--lag", "1s", "--no-all")
     cluster.create("kept", 8)
     cluster.run("weirctl", "stream", "archive", "kept", "--local", "5s", "--allow-clear")
     put(cluster, "kept", range(100))
-    wait_for("the first pieces", 60, lambda: len(set(stored(second.mount, "*.piece"))) == 100)
+    wait_for("the first pieces", 60, lambda: len(archived()) == 100)
     shared = f"{cluster.dir}/certs/archivist-2"  # as in deployments with one certificate for all workers
     first = start("archivist-1", WEIR_CERT_FILE=f"{shared}.crt", WEIR_KEY_FILE=f"{shared}.key")
     first.mount.mkdir()
     wait_for("it gets shards", 30, lambda: first.metric("weir_archivist_shards"))
     put(cluster, "kept", range(100, 200))
-    wait_for("all pieces", 90, lambda: len(set(stored(second.mount, "*.piece"))) == 200)
+    wait_for("all pieces", 90, lambda: len(archived()) == 200)
     assert first.metric("weir_archivist_shards") == 0
     assert len(cluster.run("weir", "get", "kept").stdout.splitlines()) == 200
     first.mount.rmdir()
