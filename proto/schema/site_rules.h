@@ -6,6 +6,9 @@
 
 #include "proto/schema/metadata.pb-c.h"
 
+/* The obstacle in the report of a standby with too few brokers. `site follow` waits longer for it. */
+#define SITE_LACKS_BROKERS "fewer than three of its brokers run"
+
 #define SITE_FENCE(name)    WEIR__SITE__FENCE__##name
 #define SITE_STAGE(name)    WEIR__SITE__STAGE__##name
 #define START_KIND(name)    WEIR__SITE_START__KIND__##name

@@ -1,5 +1,6 @@
 """What "ready" compares, the directories that were set aside, and what two idle sites cost."""
 import collections
+import concurrent.futures
 import glob
 import os
 import pathlib
@@ -57,6 +58,16 @@ def test_a_standby_that_would_serve_less_is_not_ready_but_can_take_over(bin_dir)
         assert "has failed: it lacks Kafka's protocol (kafka-listen-port), a weir-analyst" in sites.ctl(b, "site drill", check=False).stderr
         assert "serves less" in sites.ctl(b, TAKEOVER).stderr
         assert b.run("weir", "get", "orders", check=False).stdout.split() == ["one"]
+
+
+def test_follow_waits_for_a_broker_that_starts_slowly(bin_dir):
+    with two_sites(bin_dir) as sites, concurrent.futures.ThreadPoolExecutor() as pool:
+        sites.b.local("kill", "broker-3")
+        sites.wait(sites.b, "it misses the broker", lambda: "brokers" in sites.status(sites.b)["standby"]["obstacle"])
+        following = pool.submit(sites.ctl, sites.b, "site follow")
+        time.sleep(12)  # longer than any other obstacle is awaited
+        sites.b.local("start", "broker-3")
+        assert "three of its brokers" in following.result().stderr
 
 
 def test_a_shard_that_cannot_be_uploaded_counts_for_the_loss(bin_dir):

@@ -21,6 +21,7 @@ enum {
     SITE_TELL_MS = 2000, /* what is awaited is printed when it has stayed the same for so long */
     SITE_FIRST_SURVEY_MS = 60000,
     SITE_FIRST_CHECK_MS = 8000, /* a new standby's obstacle counts when it has lasted so long */
+    SITE_BROKERS_MS = 60000,    /* and so much later if it is the brokers, which start again */
 };
 
 const Weir__ArchiveStatus *site_ask_status(struct program *program, uint32_t timeout_ms,
@@ -145,7 +146,8 @@ static bool site_follows(const Weir__ArchiveStatus *status, const void *context,
     bool has_looked =
         own->release[0] != '\0' || status->time_ms > own->silent_ms + SITE_FIRST_SURVEY_MS;
     *until_ms = *until_ms == 0 && has_looked ? clock_steady_ms() + SITE_FIRST_CHECK_MS : *until_ms;
-    bool is_final = *until_ms != 0 && clock_steady_ms() > *until_ms;
+    uint64_t longer_ms = strcmp(own->obstacle, SITE_LACKS_BROKERS) == 0 ? SITE_BROKERS_MS : 0;
+    bool is_final = *until_ms != 0 && clock_steady_ms() > *until_ms + longer_ms;
     (void)error_set(progress, is_final ? STATUS_UNAVAILABLE : STATUS_BUSY,
                     "this cluster is a standby, but could not take over: %s", own->obstacle);
     return standby_readiness(status, own).can_take_over;

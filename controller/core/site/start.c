@@ -16,7 +16,7 @@ const char *site_obstacle(const Weir__SiteSurvey *survey, uint32_t brokers)
         return survey->error;
     }
     if (brokers < REPLICAS_PER_SHARD) {
-        return "fewer than three of its brokers run";
+        return SITE_LACKS_BROKERS;
     }
     return survey->is_proven || ARCHIVE_MUTANT(READY_UNPROVEN)
                ? ""
