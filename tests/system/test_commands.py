@@ -47,7 +47,8 @@ def test_ranges(cluster, stream, start, end):
 def test_where_means_the_same_everywhere(cluster, console, stream):
     printed = cluster.json("weir", "get", stream, "--where", WHERE)
     assert printed["data"] == ORDERS[2]
-    assert json.loads(console("GET /streams/:stream/export", stream=stream, format="jsonl", where=WHERE)) == printed
+    exported = json.loads(console("GET /streams/:stream/export", stream=stream, format="jsonl", where=WHERE))
+    assert exported.pop("details") and exported == printed
     cluster.run("weir", "queue", "create", stream)
     cluster.run("weir", "queue", "send", stream, stdin="\n".join(ORDERS))
     assert cluster.json("weir", "queue", "peek", stream, "--where", WHERE, "--count", "1")["body"] == ORDERS[2]

@@ -87,7 +87,7 @@ class Pipeline:
             self.source.run(statement)
         self.debezium.catch_up()
 
-    def end(self):
+    def end(self, has_sibling=True):
         self.agrees()
         self.debezium.kill()
         rows = self.lakehouse.rows(f"shop.{self.name}")
@@ -99,7 +99,8 @@ class Pipeline:
             return {(finding["code"], finding["subject"]["name"]) for finding in found}
 
         # Iceberg cannot give a column more decimal places.
-        wait_until(lambda: findings() == {("table_has_sibling", f"{self.name}-lake")}, 60, lambda: f"health has {findings()}", every=1)
+        wanted = {("table_has_sibling", f"{self.name}-lake")} if has_sibling else set()
+        wait_until(lambda: findings() == wanted, 60, lambda: f"health has {findings()}", every=1)
         self.cluster.run("weirctl", "acknowledge", "all")
         wait_for("health", 60, lambda: self.cluster.run("weirctl", "health", check=False).returncode == 0)
 
@@ -154,4 +155,4 @@ def test_flattened_events_and_tombstones(admin, lakehouse, source, replica, name
         ALTER TABLE {name} ADD city text, ALTER points TYPE numeric(12,1);
         UPDATE {name} SET city = 'Oslo', points = points + 0.5, balance = 10.25 WHERE points < 20;
         UPDATE {name} SET email = 'new@shop.example' WHERE email = '50@shop.example'""")
-    pipeline.end()
+    pipeline.end(has_sibling=name == "typed_members")  # an inferred column takes fractions too
